@@ -5,6 +5,4 @@
 // while [Memory.Full] is true. Some allocations cannot be refused when they happen, such as the lease of a
 // message that is already stored. Code counts those in advance with [Memory.Reserve]. A [Pool] limits the
 // memory for the bodies or responses of requests in progress, and a [Hold] counts the rest of a request.
-//
-// This package is a part of the server. It stays compatible, but applications should use package client.
 package budget

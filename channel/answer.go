@@ -6,8 +6,6 @@ import (
 	"net/textproto"
 	"slices"
 	"strings"
-
-	"github.com/spoolraft/spoolraft/fsm"
 )
 
 const maxPassedHeaders = 32
@@ -56,7 +54,7 @@ func (p *parser) passedAnswer(at string, raw []byte) *PassedAnswer {
 		"headers": func(at string, raw []byte) {
 			a.Headers = p.texts(at, raw, maxPassedHeaders, passes, "a valid header name other than "+strings.Join(ownHeaders, ", "))
 		},
-		"final_statuses": p.since(fsm.ChannelOptions, func(at string, raw []byte) { a.FinalStatuses = p.finalStatuses(at, raw) }),
+		"final_statuses": func(at string, raw []byte) { a.FinalStatuses = p.finalStatuses(at, raw) },
 	})
 	for i, name := range a.Headers {
 		a.Headers[i] = textproto.CanonicalMIMEHeaderKey(name)

@@ -30,7 +30,6 @@ type Env struct {
 	Append   func(ctx context.Context, m Message) error
 	// DoAll applies commands in order, in as few log entries as possible.
 	DoAll   func(ctx context.Context, cs []fsm.Command) []fsm.Outcome
-	Rules   func() fsm.Version                 // returns the log version that the cluster has upgraded to
 	Channel func(name string) (*Channel, bool) // finds the channel that a channel_call step delivers to
 	// Observe counts an event. Its err argument is set only for EventStoreError. Observe may be nil.
 	Observe func(channel string, e Event, err error)

@@ -43,29 +43,11 @@ type Config struct {
 	// EmptyResponse leaves out the body of the response to a successful delivery or a duplicate.
 	EmptyResponse bool
 
-	needs      fsm.Version // the log version that introduced the newest field in use
-	release    string      // see [Config.NeedsRelease]
 	references []secretUse // the fields that refer to secrets
 
 	// groupFrom holds the header or the JSON path that names a message's group, for each step that has one.
 	groupFrom map[*EnqueueStep]string
 }
-
-// Needs returns the log version that the configuration requires, or 0 if every version supports
-// it.
-func (c *Config) Needs() fsm.Version {
-	if c.refersToSecrets() {
-		return max(c.needs, fsm.ChannelSettings)
-	}
-	return c.needs
-}
-
-// webhookRelease introduced the signature form "hmac" and empty_response.
-const webhookRelease = "0.8.0"
-
-// NeedsRelease returns the release that every member must run, if the configuration has a field that came without a
-// new log version. Otherwise it returns "".
-func (c *Config) NeedsRelease() string { return c.release }
 
 // Deduplication configures how a channel recognizes a repeated delivery, and how long it stores each key.
 type Deduplication struct {
@@ -134,9 +116,9 @@ func Parse(document []byte) (*Config, error) {
 		"max_concurrency": p.integer(&c.MaxConcurrency, 1, maxConcurrency),
 		"rate_limit":      func(at string, raw []byte) { c.RateLimit = p.rateLimit(at, raw) },
 		"max_body_bytes":  p.integer(&c.MaxBodyBytes, 1, MaxBodyBytes),
-		"signature":       p.new(func(at string, raw []byte) { c.Signature = p.signature(at, raw) }),
-		"forward_headers": p.since(fsm.ChannelOptions, func(at string, raw []byte) { c.ForwardHeaders = p.forwardHeaders(at, raw) }),
-		"empty_response":  func(at string, raw []byte) { p.release = webhookRelease; p.flag(&c.EmptyResponse)(at, raw) },
+		"signature":       func(at string, raw []byte) { c.Signature = p.signature(at, raw) },
+		"forward_headers": func(at string, raw []byte) { c.ForwardHeaders = p.forwardHeaders(at, raw) },
+		"empty_response":  p.flag(&c.EmptyResponse),
 		"ingress":         func(at string, raw []byte) { c.Kafka = p.ingress(at, raw) },
 	}, "steps")
 	p.checkTenants(c)
@@ -149,8 +131,7 @@ func Parse(document []byte) (*Config, error) {
 	if c.ForwardHeaders == nil && c.Signature != nil {
 		c.ForwardHeaders = c.Signature.form().forwarded()
 	}
-	c.Timeout, c.needs, c.groupFrom = time.Duration(timeoutMs)*time.Millisecond, p.needs, p.groupFrom
-	c.release, c.references = p.release, p.references
+	c.Timeout, c.groupFrom, c.references = time.Duration(timeoutMs)*time.Millisecond, p.groupFrom, p.references
 	return c, nil
 }
 
@@ -162,13 +143,12 @@ func (p *parser) deduplication(at string, raw []byte) *Deduplication {
 		"window_secs":      p.integer(&window, 1, MaxWindowSeconds),
 		"connector":        p.text(&d.Connector, fsm.ValidName, "the name of a connector"),
 		"on_backend_error": p.text(&policy, func(s string) bool { return s == "allow" || s == "deny" }, `"allow" or "deny"`),
-		"required":         p.since(fsm.ChannelOptions, p.flag(&d.Required)),
-		"compare_body":     p.since(fsm.ChannelOptions, p.flag(&d.CompareBody)),
-		"quoted_keys":      p.since(fsm.ChannelOptions, p.flag(&d.QuotedKeys)),
+		"required":         p.flag(&d.Required),
+		"compare_body":     p.flag(&d.CompareBody),
+		"quoted_keys":      p.flag(&d.QuotedKeys),
 	}, "header")
 	if isMember(d.Header) {
 		d.Header, d.Member = "", member(d.Header)
-		p.require(fsm.ChannelSettings)
 	}
 	d.Header = textproto.CanonicalMIMEHeaderKey(d.Header)
 	d.Window, d.Deny = time.Duration(window)*time.Second, policy == "deny"
@@ -213,19 +193,19 @@ func (p *parser) step(at string, raw []byte) (s Step) {
 }
 
 // enqueueStep parses an enqueue step if target is "queue", and a publish step if target is "topic". Both
-// become an [EnqueueStep]. The JSON keeps them apart, because clients that were generated from a released
+// become an [EnqueueStep]. The JSON keeps them apart, because clients that were generated from the
 // OpenAPI document cannot read an enqueue step without a queue.
 func (p *parser) enqueueStep(at string, raw []byte, target string) *EnqueueStep {
 	s := &EnqueueStep{Spool: fsm.DefaultSpool}
 	delay, tenantFrom, groupFrom := 0, "", ""
 	known := fields{
 		"spool":         p.text(&s.Spool, fsm.ValidName, "the name of a spool"),
-		"tenant_from":   p.since(fsm.Tenants, p.text(&tenantFrom, isNameSource, nameSources)),
-		"group_from":    p.since(fsm.Coalescence, p.text(&groupFrom, isNameSource, nameSources)),
+		"tenant_from":   p.text(&tenantFrom, isNameSource, nameSources),
+		"group_from":    p.text(&groupFrom, isNameSource, nameSources),
 		"delay_seconds": p.integer(&delay, 0, fsm.MaxDelaySeconds),
 	}
 	if target == "topic" {
-		known["topic"] = p.since(fsm.Topics, p.text(&s.Topic, fsm.ValidTopicName, "the name of a topic"))
+		known["topic"] = p.text(&s.Topic, fsm.ValidTopicName, "the name of a topic")
 	} else {
 		known["queue"] = p.text(&s.Queue, fsm.ValidName, "the name of a queue")
 		known["topic"] = func(at string, _ []byte) { p.fail(at, "belongs in a publish step: rename enqueue to publish") }
@@ -251,9 +231,9 @@ func (p *parser) httpStep(at string, raw []byte) *HTTPStep {
 	p.object(at, raw, fields{
 		"url":        p.text(&s.URL, isWebURL, "an http or https URL"),
 		"method":     p.text(&s.Method, isFieldName, "an HTTP method"),
-		"key_header": p.new(p.text(&s.KeyHeader, isFieldName, "a valid header name")),
+		"key_header": p.text(&s.KeyHeader, isFieldName, "a valid header name"),
 		"headers":    func(at string, raw []byte) { s.Headers = p.headers(at, raw) },
-		"answer":     p.new(func(at string, raw []byte) { s.Answer = p.passedAnswer(at, raw) }),
+		"answer":     func(at string, raw []byte) { s.Answer = p.passedAnswer(at, raw) },
 	}, "url")
 	return s
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/channel"
-	"github.com/spoolraft/spoolraft/fsm"
 )
 
 func TestParseReadsEveryField(t *testing.T) {
@@ -149,41 +148,4 @@ func FuzzParse(f *testing.F) {
 			t.Fatalf("%q gives %+v, %v", document, c, err)
 		}
 	})
-}
-
-// TestNewFieldsNeedTheirLogVersion checks that a configuration with a newer field requires the log version
-// that introduced the field, even if the field has its default value.
-func TestNewFieldsNeedTheirLogVersion(t *testing.T) {
-	const kafka = `"ingress": {"kafka": {"brokers": ["k1:9092"], "topic": "orders", "group": "g", "attempts": 5`
-	for _, c := range []struct {
-		document string
-		want     fsm.Version
-	}{
-		{`{` + someSteps + `, ` + kafka + `}}}`, 0},
-		{`{` + someSteps + `, ` + kafka + `, "start": "oldest"}}}`, fsm.ChannelSettings},
-		{`{` + someSteps + `, ` + kafka + `, "use_record_key": true}}}`, fsm.ChannelSettings},
-		{`{` + someSteps + `, ` + kafka + `, "more_topics": ["refunds"]}}}`, fsm.ChannelSettings},
-		{`{` + someSteps + `, ` + kafka + `, "envelope": true}}}`, fsm.ChannelSettings},
-		{`{` + someSteps + `, ` + kafka + `, "tls": {}}}}`, fsm.ChannelSettings},
-		{`{"steps": [{"http": {"url": "http://s/", "key_header": "K"}}]}`, fsm.ChannelSettings},
-		{`{` + someSteps + `, "deduplication": {"header": "$.id"}}`, fsm.ChannelSettings},
-		{`{"steps": [{"http": {"url": "http://s/", "answer": {}}}]}`, fsm.ChannelSettings},
-		{`{"steps": [{"http": {"url": "http://s/", "answer": {"final_statuses": [402]}, "key_header": "K"}}]}`, fsm.ChannelOptions},
-		{`{` + someSteps + `, "forward_headers": []}`, fsm.ChannelOptions},
-		{`{` + someSteps + `, "deduplication": {"required": false, "header": "$.id"}}`, fsm.ChannelOptions},
-		{`{` + someSteps + `, "deduplication": {"header": "K", "quoted_keys": false}}`, fsm.ChannelOptions},
-		{`{` + someSteps + `, "deduplication": {"header": "K", "compare_body": false}}`, fsm.ChannelOptions},
-		{`{` + someSteps + `, "signature": {"form": "slack", "secrets": ["${SPOOLRAFT_SECRET_S}"]}}`, fsm.ChannelOptions},
-		{`{` + someSteps + `, "signature": {"form": "standard-webhooks", "secrets": ["${SPOOLRAFT_SECRET_S}"]}}`, fsm.ChannelOptions},
-		{`{` + someSteps + `, "signature": {"form": "svix", "secrets": ["${SPOOLRAFT_SECRET_S}"]}}`, fsm.ChannelOptions},
-		{`{` + someSteps + `, "signature": {"form": "github", "secrets": ["${SPOOLRAFT_SECRET_S}"]}}`, fsm.ChannelSettings},
-	} {
-		config, err := channel.Parse([]byte(c.document))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := config.Needs(); got != c.want {
-			t.Errorf("%s needs version %d, want %d", c.document, got, c.want)
-		}
-	}
 }

@@ -12,8 +12,6 @@
 //
 // All stores give the same guarantees, which package storetest verifies.
 //
-// This package is a part of the server. It stays compatible, but applications should use package client.
-//
 // # Map of the files
 //
 // The configuration:
@@ -44,5 +42,5 @@
 //	trial.go                 testing that a store works
 //
 // Package host runs a node's channels, and package kafka consumes topics. transport.go has the interfaces of such
-// outside systems, and deprecated.go keeps released names. The HTTP handlers are in package httpapi.
+// outside systems. The HTTP handlers are in package httpapi.
 package channel

@@ -79,7 +79,7 @@ func (ch *Channel) newLoad(d *Delivery, key string) *load {
 	} else {
 		l.setEncoding(d.Header[contentEncoding])
 	}
-	if key != "" && ch.adopted(fsm.KeyStores) {
+	if key != "" {
 		if name := ch.config.Deduplication.Header; l.headers[name] != nil && !ch.config.Signature.describesEvent(name) {
 			l.keyHeader = name
 		}
@@ -168,11 +168,8 @@ func (l *load) forwardTo(r *http.Request) {
 func (ch *Channel) message(to *EnqueueStep, l *load) (Message, error) {
 	m := Message{EnqueueStep: *to, Body: l.body}
 	keepType, group, tenant := neededToDecode(l.contentType), l.groupFor(ch.config.groupFrom[to]), l.tenantFor(to)
-	// Queues cannot store attributes until the cluster has upgraded to log version [fsm.ChannelOptions], so
-	// until then the message gets none. The version check is needed even if the channel's configuration lists
-	// no headers to forward, because a webhook channel forwards some by default.
 	hasAttributes, hasRouting := len(l.headers) > 0 || keepType, group != "" || tenant != ""
-	if !hasAttributes && !hasRouting || !ch.adopted(fsm.ChannelOptions) {
+	if !hasAttributes && !hasRouting {
 		return m, nil
 	}
 	attributes := make(map[string]string, len(l.headers))
@@ -205,6 +202,3 @@ func neededToDecode(mediaType string) bool {
 	_, parameters, _ := mime.ParseMediaType(mediaType)
 	return parameters["boundary"] != "" || !slices.Contains([]string{"", "utf-8", "utf8", "us-ascii"}, strings.ToLower(parameters["charset"]))
 }
-
-// adopted reports whether the cluster has upgraded to log version v or later.
-func (ch *Channel) adopted(v fsm.Version) bool { return ch.env.Rules != nil && ch.env.Rules() >= v }

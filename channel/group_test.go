@@ -50,7 +50,7 @@ func TestGroupFromIsValidated(t *testing.T) {
 		}
 	}
 	c, err := channel.Parse([]byte(`{"steps": [` + enqueueInGroup("x-document") + `, ` + enqueueInGroup("$.id") + `]}`))
-	if err != nil || c.Needs() != fsm.Coalescence || !slices.Equal(c.GroupHeaders(), []string{"X-Document"}) {
+	if err != nil || !slices.Equal(c.GroupHeaders(), []string{"X-Document"}) {
 		t.Errorf("got %+v, %v", c, err)
 	}
 }

@@ -58,7 +58,6 @@ func (p *parser) hmacForm(at, form string, o *hmacOptions) *signatureForm {
 	if o.header == "" {
 		p.fail(at+".header", "is missing")
 	}
-	p.release = webhookRelease
 	return &signatureForm{
 		headers: []string{textproto.CanonicalMIMEHeaderKey(o.header)}, hash: hashes[o.hash],
 		read: func(values []string) (signed, bool) { return oneCode(values[0], o.prefix, encodings[o.encoding]) },

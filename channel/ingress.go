@@ -11,8 +11,6 @@ import (
 	"strings"
 	"time"
 	"unicode"
-
-	"github.com/spoolraft/spoolraft/fsm"
 )
 
 // DefaultKafkaAttempts is the default number of attempts before a record becomes a dead letter.
@@ -153,20 +151,19 @@ func (p *parser) kafka(at string, raw []byte) *KafkaIngress {
 	const address = "an address of the form host:port, with a numeric port and no spaces"
 	const topic = "the name of a topic: 1 to 249 characters of A-Z a-z 0-9 . _ -"
 	p.object(at, raw, fields{
-		"brokers":           func(at string, raw []byte) { k.Brokers = p.texts(at, raw, maxBrokers, isAddress, address) },
-		"topic":             p.text(&k.Topics[0], isTopic, topic),
-		"more_topics":       p.new(func(at string, raw []byte) { more = p.texts(at, raw, maxTopics, isTopic, topic) }),
-		"group":             p.text(&k.Group, func(s string) bool { return s != "" && isFieldValue(s) }, "the name of a consumer group"),
-		"dead_letter_topic": p.text(&k.DeadLetter, isTopic, topic),
-		"attempts":          p.integer(&k.Attempts, 1, maxAttempts),
-		"start":             p.new(p.text(&start, func(s string) bool { return s == "oldest" || s == "newest" }, `"oldest" or "newest"`)),
-		"use_record_key":    p.new(p.flag(&useKey)),
-		"envelope":          p.new(p.flag(&k.Envelope)),
-		"key_as_group":      p.since(fsm.ChannelOptions, p.flag(&k.KeyAsGroup)),
-		"tls":               p.new(func(at string, raw []byte) { k.TLS = p.kafkaTLS(at, raw) }),
-		"sasl":              p.new(func(at string, raw []byte) { k.SASL = p.kafkaSASL(at, raw) }),
-
-		"fail_on_no_response": p.since(fsm.ChannelOptions, p.flag(&k.FailOnNoResponse)),
+		"brokers":             func(at string, raw []byte) { k.Brokers = p.texts(at, raw, maxBrokers, isAddress, address) },
+		"topic":               p.text(&k.Topics[0], isTopic, topic),
+		"more_topics":         func(at string, raw []byte) { more = p.texts(at, raw, maxTopics, isTopic, topic) },
+		"group":               p.text(&k.Group, func(s string) bool { return s != "" && isFieldValue(s) }, "the name of a consumer group"),
+		"dead_letter_topic":   p.text(&k.DeadLetter, isTopic, topic),
+		"attempts":            p.integer(&k.Attempts, 1, maxAttempts),
+		"start":               p.text(&start, func(s string) bool { return s == "oldest" || s == "newest" }, `"oldest" or "newest"`),
+		"use_record_key":      p.flag(&useKey),
+		"envelope":            p.flag(&k.Envelope),
+		"key_as_group":        p.flag(&k.KeyAsGroup),
+		"tls":                 func(at string, raw []byte) { k.TLS = p.kafkaTLS(at, raw) },
+		"sasl":                func(at string, raw []byte) { k.SASL = p.kafkaSASL(at, raw) },
+		"fail_on_no_response": p.flag(&k.FailOnNoResponse),
 	}, "brokers", "topic", "group")
 	k.Topics, k.Newest, k.HeaderOnly = append(k.Topics, more...), start == "newest", !useKey
 	return k
@@ -185,7 +182,7 @@ func (p *parser) kafkaSASL(at string, raw []byte) *KafkaSASL {
 	s := &KafkaSASL{}
 	var oauth KafkaOAuth
 	ofOAuth := func(read func(at string, raw []byte)) func(at string, raw []byte) {
-		return p.since(fsm.ChannelOptions, func(at string, raw []byte) { s.OAuth = &oauth; read(at, raw) })
+		return func(at string, raw []byte) { s.OAuth = &oauth; read(at, raw) }
 	}
 	mechanisms := []string{SASLPlain, SASLScramSHA256, SASLScramSHA512, SASLOAuthBearer}
 	p.object(at, raw, fields{

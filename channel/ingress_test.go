@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/channel"
-	"github.com/spoolraft/spoolraft/fsm"
 )
 
 func TestDeadLettersHaveATopicOfTheirOwn(t *testing.T) {
@@ -23,7 +22,7 @@ func TestDeadLettersHaveATopicOfTheirOwn(t *testing.T) {
 	}
 }
 
-func TestNewKafkaSettingsAreCheckedAndNeedAnUpgradedCluster(t *testing.T) {
+func TestKafkaOptionsAreChecked(t *testing.T) {
 	const oauth = `"sasl": {"mechanism": "OAUTHBEARER", "username": "u", "password": "${SPOOLRAFT_SECRET_K}", "token_url": "https://idp/token", `
 	for settings, wrong := range map[string]string{
 		`"fail_on_no_response": true`:                        "",
@@ -38,7 +37,7 @@ func TestNewKafkaSettingsAreCheckedAndNeedAnUpgradedCluster(t *testing.T) {
 		`"sasl": {"mechanism": "PLAIN", "username": "u", "password": "${SPOOLRAFT_SECRET_K}", "audience": "kafka"}`: "only with OAUTHBEARER",
 	} {
 		c, err := channel.Parse([]byte(`{"steps": [{"enqueue": {"queue": "q"}}], "ingress": {"kafka": {"brokers": ["k:1"], "topic": "t", "group": "g", ` + settings + `}}}`))
-		if wrong == "" && (err != nil || c.Needs() != fsm.ChannelOptions) || wrong != "" && (err == nil || !strings.Contains(err.Error(), wrong)) {
+		if wrong == "" && err != nil || wrong != "" && (err == nil || !strings.Contains(err.Error(), wrong)) {
 			t.Errorf("%s gives %+v and the error %v", settings, c, err)
 		}
 	}

@@ -22,7 +22,7 @@ func TestEachChannelAndQueueHasItsOwnKeys(t *testing.T) {
 	do(fsm.Command{Op: fsm.OpUpdateQueue, Spool: fsm.DefaultSpool, Queue: "q", Patch: fsm.Patch{Set: fsm.FieldDedupWindow, To: fsm.Settings{DedupWindowSeconds: 60}}})
 	channels := map[string]*channel.Channel{}
 	env := &channel.Env{
-		Now: m.clock.Now, NewOwner: func() fsm.Owner { return fsm.Owner{1} }, Append: channel.Append(m), DoAll: m.DoAll, Rules: m.m.Rules,
+		Now: m.clock.Now, NewOwner: func() fsm.Owner { return fsm.Owner{1} }, Append: channel.Append(m), DoAll: m.DoAll,
 		Channel: func(name string) (*channel.Channel, bool) { ch, ok := channels[name]; return ch, ok },
 	}
 	add := func(name string, store channel.Store, step string) *channel.Channel {

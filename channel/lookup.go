@@ -134,7 +134,7 @@ func (ch *Channel) lookUpUnsettled(_ context.Context, c Claim) (Decision, error)
 // store has failed to do so. It reports whether every node will now find the key.
 func (ch *Channel) settleInCluster(ctx context.Context, c Claim) bool {
 	cluster := ch.env.Replicated
-	if cluster == nil || cluster == ch.store || ch.others.Cluster == nil || !ch.adopted(fsm.KeyStores) {
+	if cluster == nil || cluster == ch.store || ch.others.Cluster == nil {
 		return false
 	}
 	done, _ := settleIn(ctx, cluster, c, ch.terms().Window)

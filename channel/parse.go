@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"io"
 	"strconv"
-
-	"github.com/spoolraft/spoolraft/fsm"
 )
 
 // ConfigError describes an invalid field of a configuration.
@@ -26,28 +24,11 @@ type fields map[string]func(at string, raw []byte)
 // rejects unknown fields, duplicate fields and names in the wrong case. It keeps the first
 // error in err.
 type parser struct {
-	err     error
-	needs   fsm.Version // the log version that introduced the newest field read so far
-	release string      // see [Config.NeedsRelease]
-
+	err        error
 	references []secretUse // see [Config]
 
 	groupFrom map[*EnqueueStep]string // see [Config]
 }
-
-// since wraps the read function of a field that log version v introduced. The cluster then accepts a
-// configuration with that field only after it has upgraded to v. This holds even if the field has its
-// default value, because older nodes reject any field that they do not know.
-func (p *parser) since(v fsm.Version, read func(at string, raw []byte)) func(at string, raw []byte) {
-	return func(at string, raw []byte) { p.require(v); read(at, raw) }
-}
-
-// new is shorthand for [parser.since], for a field that log version [fsm.ChannelSettings] introduced.
-func (p *parser) new(read func(at string, raw []byte)) func(at string, raw []byte) {
-	return p.since(fsm.ChannelSettings, read)
-}
-
-func (p *parser) require(v fsm.Version) { p.needs = max(p.needs, v) }
 
 func (p *parser) fail(at, what string) {
 	if p.err == nil {

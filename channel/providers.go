@@ -9,13 +9,10 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/spoolraft/spoolraft/fsm"
 )
 
 // signatureForm describes the webhooks of a provider. All header names are canonical.
 type signatureForm struct {
-	since   fsm.Version
 	headers []string // headers that can hold the signature; the first one present is used
 	covered []string // headers that are signed along with the body
 	event   []string // headers that describe the event
@@ -30,12 +27,12 @@ type signatureForm struct {
 
 var signatureForms = map[string]signatureForm{
 	"github": {
-		since: fsm.ChannelSettings, headers: []string{"X-Hub-Signature-256"},
-		event: []string{"X-Github-Event", "X-Github-Delivery", "X-Github-Hook-Id", "X-Github-Hook-Installation-Target-Type", "X-Github-Hook-Installation-Target-Id"},
-		read:  func(values []string) (signed, bool) { return oneCode(values[0], "sha256=", hex.DecodeString) },
+		headers: []string{"X-Hub-Signature-256"},
+		event:   []string{"X-Github-Event", "X-Github-Delivery", "X-Github-Hook-Id", "X-Github-Hook-Installation-Target-Type", "X-Github-Hook-Installation-Target-Id"},
+		read:    func(values []string) (signed, bool) { return oneCode(values[0], "sha256=", hex.DecodeString) },
 	},
 	"shopify": {
-		since: fsm.ChannelSettings, headers: []string{"X-Shopify-Hmac-Sha256", "Shopify-Hmac-Sha256"},
+		headers: []string{"X-Shopify-Hmac-Sha256", "Shopify-Hmac-Sha256"},
 		event: []string{
 			"X-Shopify-Topic", "X-Shopify-Sub-Topic", "X-Shopify-Name", "X-Shopify-Shop-Domain", "X-Shopify-Api-Version",
 			"X-Shopify-Webhook-Id", "X-Shopify-Event-Id", "X-Shopify-Triggered-At", "X-Shopify-Test",
@@ -46,17 +43,17 @@ var signatureForms = map[string]signatureForm{
 		read: func(values []string) (signed, bool) { return oneCode(values[0], "", base64.StdEncoding.DecodeString) },
 	},
 	"slack": {
-		since: fsm.ChannelOptions, headers: []string{"X-Slack-Signature"}, covered: []string{"X-Slack-Request-Timestamp"},
+		headers: []string{"X-Slack-Signature"}, covered: []string{"X-Slack-Request-Timestamp"},
 		event: []string{"X-Slack-Retry-Num", "X-Slack-Retry-Reason"},
 		read:  readSlack, handshake: slackChallenge,
 	},
 	"standard-webhooks": {
-		since: fsm.ChannelOptions, headers: []string{"Webhook-Signature"}, covered: []string{"Webhook-Id", "Webhook-Timestamp"},
+		headers: []string{"Webhook-Signature"}, covered: []string{"Webhook-Id", "Webhook-Timestamp"},
 		read: readStandard, encodedSecret: true, challenges: true,
 	},
-	"stripe": {since: fsm.ChannelSettings, headers: []string{"Stripe-Signature"}, read: readStripe},
+	"stripe": {headers: []string{"Stripe-Signature"}, read: readStripe},
 	"svix": {
-		since: fsm.ChannelOptions, headers: []string{"Svix-Signature"}, covered: []string{"Svix-Id", "Svix-Timestamp"},
+		headers: []string{"Svix-Signature"}, covered: []string{"Svix-Id", "Svix-Timestamp"},
 		read: readStandard, encodedSecret: true,
 	},
 }

@@ -31,12 +31,8 @@ func (ch *Channel) ReadsOnce() bool {
 }
 
 // Read makes this node the only reader of a source of records, such as a Kafka partition, and returns a
-// cursor at the stored read position. It returns an [fsm.BehindError] immediately if the cluster has not
-// upgraded to log version [fsm.Marks].
+// cursor at the stored read position.
 func (ch *Channel) Read(ctx context.Context, source fsm.Fingerprint) (*Reading, error) {
-	if ch.env.Rules() < fsm.Marks {
-		return nil, &fsm.BehindError{}
-	}
 	r := &Reading{ch: ch, source: source}
 	result, err := r.move(ctx, fsm.Command{})
 	r.generation, r.next = result.Version, result.Max

@@ -39,7 +39,7 @@ func newReader(t *testing.T, fields ...string) *reader {
 		t.Fatal(err)
 	}
 	ch := channel.New("in", c, channel.NewReplicatedStore(r.m), &channel.Env{
-		Now: r.m.clock.Now, DoAll: r.m.DoAll, Rules: r.m.m.Rules,
+		Now: r.m.clock.Now, DoAll: r.m.DoAll,
 		Observe: func(_ string, e channel.Event, _ error) { r.events = append(r.events, e) },
 	})
 	if r.reading, err = ch.Read(t.Context(), fsm.FingerprintOf("source")); err != nil {

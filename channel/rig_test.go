@@ -175,8 +175,7 @@ type rig struct {
 	store    *countingStore
 	env      *channel.Env
 	channels map[string]*channel.Channel
-	rules    fsm.Version // the version of the state machine's rules that the cluster uses
-	runs     int         // the number of requests to the server
+	runs     int // the number of requests to the server
 	server   stepServer
 	queued   []channel.Message
 	later    []func(context.Context) // background work that the channel has scheduled
@@ -188,7 +187,7 @@ const (
 )
 
 func newRig(t *testing.T, fields ...string) *rig {
-	r := &rig{T: t, clock: newClock(), rules: fsm.LastVersion, channels: map[string]*channel.Channel{}}
+	r := &rig{T: t, clock: newClock(), channels: map[string]*channel.Channel{}}
 	r.store = &countingStore{Store: channel.NewMemoryStore(r.clock.Now)}
 	r.server = func(*http.Request) (int, string) { return 200, "done" }
 	owner := byte(0)
@@ -204,7 +203,6 @@ func newRig(t *testing.T, fields ...string) *rig {
 			return nil
 		},
 		Channel: func(name string) (*channel.Channel, bool) { ch, ok := r.channels[name]; return ch, ok },
-		Rules:   func() fsm.Version { return r.rules },
 		Later:   func(run func(context.Context)) { r.later = append(r.later, run) },
 	}
 	r.add("in", fields...)

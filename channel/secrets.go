@@ -2,11 +2,9 @@ package channel
 
 import (
 	"fmt"
-	"maps"
 	"net/url"
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 )
 
@@ -41,14 +39,6 @@ func expand(text string, written func(secret string) string) (string, error) {
 func asIs(secret string) string { return secret }
 
 func inURL(secret string) string { return strings.ReplaceAll(url.QueryEscape(secret), "+", "%20") }
-
-// refersToSecrets reports whether the URL or a header of any HTTP request that the channel is configured
-// to make refers to a secret.
-func (c *Config) refersToSecrets() bool {
-	return slices.ContainsFunc(c.Steps, func(s Step) bool {
-		return s.HTTP != nil && (reference.MatchString(s.HTTP.URL) || slices.ContainsFunc(slices.Collect(maps.Values(s.HTTP.Headers)), reference.MatchString))
-	})
-}
 
 // credential matches the names of headers and query parameters that usually hold a secret.
 var credential = regexp.MustCompile(`(?i)^(proxy-)?authorization$|^cookie$|(api[-_]?key|token|secret|password)$`)

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/channel"
-	"github.com/spoolraft/spoolraft/fsm"
 )
 
 // TestStepsWithSecrets checks that steps send secrets, and that errors never reveal them.
@@ -45,9 +44,6 @@ func TestLiteralSecrets(t *testing.T) {
 		}
 		if wrong := c.WrittenSecret(); path == "" && wrong != nil || path != "" && (wrong == nil || wrong.Path != path) {
 			t.Errorf("%s: %v, want %q", step, wrong, path)
-		}
-		if needs := c.Needs(); (needs == fsm.ChannelSettings) != strings.Contains(step, "${") {
-			t.Errorf("%s needs version %v", step, needs)
 		}
 	}
 }

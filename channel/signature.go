@@ -234,6 +234,5 @@ func (p *parser) signature(at string, raw []byte) *Signature {
 	options := p.hmacFields(known)
 	p.object(at, raw, known, "form", "secrets")
 	s.general = p.hmacForm(at, s.Form, options)
-	p.require(s.form().since)
 	return s
 }

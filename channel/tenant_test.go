@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/channel"
-	"github.com/spoolraft/spoolraft/fsm"
 )
 
 func enqueueFor(source string) string {
@@ -61,7 +60,7 @@ func TestTenantFromIsValidated(t *testing.T) {
 	}
 	wantError("X-Account", grouped, "$.ingress.kafka.key_as_group")
 	c, err := channel.Parse([]byte(`{"steps": [` + enqueueFor("x-account") + `]}`))
-	if err != nil || c.Needs() != fsm.Tenants || len(c.TenantHeaders()) != 1 || c.TenantHeaders()[0] != "X-Account" {
+	if err != nil || len(c.TenantHeaders()) != 1 || c.TenantHeaders()[0] != "X-Account" {
 		t.Errorf("got %+v, %v", c, err)
 	}
 }

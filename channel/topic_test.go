@@ -35,7 +35,7 @@ func (m *machine) channelOf(t *testing.T, fields string) *channel.Channel {
 		t.Fatal(err)
 	}
 	return channel.New("in", c, channel.NewReplicatedStore(m), &channel.Env{
-		Now: m.clock.Now, DoAll: m.DoAll, Rules: m.m.Rules, Append: channel.Append(m), NewOwner: func() fsm.Owner { return fsm.Owner{1} },
+		Now: m.clock.Now, DoAll: m.DoAll, Append: channel.Append(m), NewOwner: func() fsm.Owner { return fsm.Owner{1} },
 	})
 }
 
@@ -71,10 +71,4 @@ func TestARecordWaitsForItsTopicAndASubscription(t *testing.T) {
 	r.m.subscribeTwoQueues(t)
 	r.want(records(0, "a", ""), 4, channel.Settled, channel.Settled)
 	r.want(records(0, "a", "", "a"), 4, channel.Settled, channel.Settled, channel.SettledBefore)
-}
-
-func TestATopicStepWaitsForTheUpgrade(t *testing.T) {
-	if c, err := channel.Parse([]byte("{" + publishStep + "}")); err != nil || c.Needs() != fsm.Topics {
-		t.Errorf("got %+v, %v", c, err)
-	}
 }

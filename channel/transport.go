@@ -49,15 +49,13 @@ type Intake struct {
 
 	// Mark gives access to the read position that the cluster stores for a source. It works like Read, but is
 	// also set for a channel without exactly-once reading. The consumer of such a channel uses the returned
-	// [Reading] only to store its position, with [Reading.MoveTo]. If Mark is nil, the consumer calls Read
-	// instead.
+	// [Reading] only to store its position, with [Reading.MoveTo].
 	Mark func(ctx context.Context, source fsm.Fingerprint) (*Reading, error)
-	// ClusterID and Rules return the cluster's ID and its current log version. They are optional.
+	// ClusterID returns the cluster's ID.
 	ClusterID func() string
-	Rules     func() fsm.Version
-	// Quorum returns nil if this node can reach a leader that has a quorum. It is optional.
+	// Quorum returns nil if this node can reach a leader that has a quorum.
 	Quorum func(ctx context.Context) error
-	// Unconsumed returns how many messages await their consumers in the queues that the channel fills. It is optional.
+	// Unconsumed returns how many messages await their consumers in the queues that the channel fills.
 	Unconsumed func(ctx context.Context) (int64, error)
 	// HTTPWith returns a client like the one in the HTTP field, but with the given TLS settings. It is
 	// required if [KafkaOAuth.CA] is set.

@@ -231,14 +231,11 @@ func withURL(err error, text string) error {
 // shared. If this channel's own http steps send the key, they keep it. Otherwise the first channel_call
 // step gets it. Every other channel_call step gets a key that is derived from the original key and the
 // step's position.
-//
-// All nodes must compute the same key, and older versions do not derive keys. Every step therefore gets
-// the original key until the cluster has upgraded to log version [fsm.ChannelOptions].
 func (ch *Channel) keyForCall(step int, l *load) string {
 	steps, key := ch.config.Steps, l.key
 	taken := slices.ContainsFunc(steps[:step], func(s Step) bool { return s.Call != nil }) ||
 		slices.ContainsFunc(steps, func(s Step) bool { return s.HTTP != nil && (s.HTTP.KeyHeader != "" || l.keyHeader != "") })
-	if key == "" || !taken || !ch.adopted(fsm.ChannelOptions) {
+	if key == "" || !taken {
 		return key
 	}
 	id := fsm.FingerprintOf(fmt.Sprintf("%s %d %s", ch.name, step, key))

@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/channel"
-	"github.com/spoolraft/spoolraft/fsm"
 )
 
 // realServer starts an HTTP server that reads a request, writes the given raw response and closes the
@@ -272,10 +271,6 @@ func TestCallsDoNotShareAKey(t *testing.T) {
 		if all := slices.Compact(slices.Sorted(slices.Values(append(sent("b"), first...)))); len(all) != 2*c.calls {
 			t.Errorf("%s: two deliveries send the keys %v", c.steps, all)
 		}
-		r.rules = fsm.ChannelSettings // under this earlier log version every step sends the delivery's own key, as older nodes do
-		if old := slices.Compact(sent("a")); !slices.Equal(old, []string{"a"}) {
-			t.Errorf("%s: during an upgrade the keys are %v", c.steps, old)
-		}
 	}
 }
 
@@ -288,19 +283,16 @@ func TestForwardedHeaders(t *testing.T) {
 	)
 	for name, c := range map[string]struct {
 		fields string
-		rules  fsm.Version
 		want   string // what each of the four steps passes on: message attributes for an enqueue step, header names for an http step
 	}{
-		"none by default": {`"timeout_ms": 60000`, fsm.LastVersion, "map[] [Content-Type] [] map[]"},
-		"selected":        {`"forward_headers": ["x-tenant", "X-Absent"]`, fsm.LastVersion, "map[x-tenant:a, \uFFFD] [Content-Type X-Tenant] [X-Tenant] map[x-tenant:a, \uFFFD]"},
-		"provider": {github, fsm.LastVersion,
+		"none by default": {`"timeout_ms": 60000`, "map[] [Content-Type] [] map[]"},
+		"selected":        {`"forward_headers": ["x-tenant", "X-Absent"]`, "map[x-tenant:a, \uFFFD] [Content-Type X-Tenant] [X-Tenant] map[x-tenant:a, \uFFFD]"},
+		"provider": {github,
 			"map[content-type:text/plain x-github-event:push] [Content-Type X-Github-Event X-Hub-Signature-256] [X-Github-Event] map[x-github-event:push]"},
-		"provider during an upgrade": {github, fsm.ChannelSettings, "map[] [Content-Type X-Github-Event X-Hub-Signature-256] [X-Github-Event] map[]"},
-		"provider without defaults":  {github + `, "forward_headers": []`, fsm.LastVersion, "map[] [Content-Type] [] map[]"},
+		"provider without defaults": {github + `, "forward_headers": []`, "map[] [Content-Type] [] map[]"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t, c.fields, steps)
-			r.rules = c.rules
 			var requests [][]string
 			r.server = func(q *http.Request) (int, string) {
 				var names []string

@@ -1,6 +1,4 @@
 // Package durable provides file operations that survive a power failure, and file locks.
-//
-// This package is a part of the server. It stays compatible, but applications should use package client.
 package durable
 
 import (

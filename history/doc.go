@@ -10,6 +10,4 @@
 // new spool could inherit the history of a deleted one. To prevent that, a spool's history begins when its
 // oldest queue was created. A spool can be deleted only when it has no queues, so all queues of the new
 // spool are younger than the deletion.
-//
-// This package is a part of the server. It stays compatible, but applications should use package client.
 package history

@@ -152,7 +152,7 @@ func receiveBatch(c *request) *problem {
 		if c.hasReceiveOptions() {
 			command := c.receiveCommand(fsm.OpReceiveMany)
 			command.Count, command.MaxBytes = count, uint32(c.s.maxDeliveredBytes)
-			return c.s.delivery.ReceiveWith(ctx, command)
+			return c.s.broker.ReceiveWith(ctx, command)
 		}
 		return c.s.broker.ReceiveMany(ctx, c.spool, c.queue, count, uint32(c.s.maxDeliveredBytes))
 	}, func(r *fsm.Result) error {

@@ -5,11 +5,17 @@ import (
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/history"
+	"github.com/spoolraft/spoolraft/internal/permit"
+	"github.com/spoolraft/spoolraft/internal/schedule"
 )
 
 // Broker is the cluster node that executes the handlers' commands and queries. Each error that it returns
 // matches exactly one of [fsm.ErrNotApplied], [fsm.ErrUnknown] and [fsm.ErrClosed], and may be wrapped.
 type Broker interface {
+	permit.Confirmer
+	schedule.Clock
+	schedule.DryRunner
+
 	// Do proposes one command and waits for its result.
 	Do(ctx context.Context, c *fsm.Command) (fsm.Result, error)
 	// DoAll proposes commands together and waits for all of them. They are applied in order,
@@ -21,11 +27,26 @@ type Broker interface {
 	// ReceiveMany is like Receive for up to count messages. Their payloads total at most
 	// maxBytes, but the first message is delivered whatever its size.
 	ReceiveMany(ctx context.Context, spool, queue string, count, maxBytes uint32) (fsm.Result, error)
+	// ReceiveWith is like Receive, but takes a complete [fsm.OpReceive] or [fsm.OpReceiveMany] command. Like
+	// Receive, it releases the new leases if ctx has ended. The exception is a command with an idempotency key
+	// ([fsm.Command.ReceiveKey]), because the client's retry with the same key gets those leases.
+	ReceiveWith(ctx context.Context, c fsm.Command) (fsm.Result, error)
+	// ExpectsMessage reports whether a receive would find a message in this node's own state, which may be out
+	// of date.
+	ExpectsMessage(spool, queue string) bool
+	// Probe asks the leader about a receive without leasing anything. If the receive would fail or find nothing,
+	// final is true, and the other results are those of the receive.
+	Probe(ctx context.Context, receive fsm.Command) (r fsm.Result, final bool, err error)
 	// Await registers a long poll. It calls wake, possibly more than once, when a Receive on the queue may
 	// find a message. Waiters are woken in the order in which they registered. The caller must call leave when
 	// it stops waiting. After a wake-up, the caller must try its Receive before it calls leave, because
 	// leaving may wake another waiter for the same message.
 	Await(spool, queue string, wake func()) (leave func())
+	// AwaitKey is like Await, but also calls wake when another receive with the same idempotency key leases
+	// messages.
+	AwaitKey(spool, queue string, key fsm.Fingerprint, wake func()) (leave func())
+	// EmptySpool deletes the contents of a suspended spool.
+	EmptySpool(ctx context.Context, spool string) error
 	// Read runs a linearizable query.
 	Read(ctx context.Context, q fsm.Query) (fsm.Answer, error)
 	// ReadStale runs a query on this node's own state, which may be out of date.
@@ -36,51 +57,19 @@ type Broker interface {
 	// own state, which may be out of date. The returned Go channel is closed as soon as one of the documents
 	// may have changed.
 	Documents(kind fsm.DocumentKind) ([]fsm.DocumentInfo, <-chan struct{})
+	// Uninformed waits until all nodes know of the latest changes to API keys and channels, and returns those
+	// that may not.
+	Uninformed(ctx context.Context) []string
 	// Sealer returns the [fsm.Sealer] that protects the message tokens given to clients. It reports false
 	// until this node has the cluster's secret.
 	Sealer() (fsm.Sealer, bool)
-	// NowMs returns this node's estimate of log time, which is the clock that lease deadlines refer to. It can
-	// differ from the node's own clock.
-	NowMs() int64
 	// SpoolState returns fsm.CodeOK, or the reason why a spool cannot be used. fsm.CodeOK may be stale, but
 	// any other code is up to date.
 	SpoolState(spool string) fsm.Code
 	// Ready returns nil if a leader is known and this node has caught up. Otherwise the error
 	// explains why in plain words, and contains no addresses.
 	Ready() error
+	// Leads reports whether this node serves writes without forwarding them. It is called for every request, so
+	// it must not block.
+	Leads() bool
 }
-
-// DeliveryBroker is an optional extension of [Broker]. Without it, a receive with options is proposed
-// through Do, and /v1/features lists no features.
-type DeliveryBroker interface {
-	// ReceiveWith is like Receive, but takes a complete [fsm.OpReceive] or [fsm.OpReceiveMany] command. Like
-	// Receive, it releases the new leases if ctx has ended. The exception is a command with an idempotency key
-	// ([fsm.Command.ReceiveKey]), because the client's retry with the same key gets those leases.
-	ReceiveWith(ctx context.Context, c fsm.Command) (fsm.Result, error)
-	// AwaitKey is like [Broker.Await], but also calls wake when another receive with the same idempotency key
-	// leases messages.
-	AwaitKey(spool, queue string, key fsm.Fingerprint, wake func()) (leave func())
-	// Rules returns the version of the log's format and rules that the cluster has adopted, according to this
-	// node's own state.
-	Rules() fsm.Version
-}
-
-func deliveryBrokerOf(b Broker) DeliveryBroker {
-	if d, ok := b.(DeliveryBroker); ok {
-		return d
-	}
-	return basicBroker{b}
-}
-
-// basicBroker adapts a [Broker] that is not a [DeliveryBroker].
-type basicBroker struct{ Broker }
-
-func (b basicBroker) ReceiveWith(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	return b.Do(ctx, &c)
-}
-
-func (b basicBroker) AwaitKey(spool, queue string, _ fsm.Fingerprint, wake func()) (leave func()) {
-	return b.Await(spool, queue, wake)
-}
-
-func (basicBroker) Rules() fsm.Version { return 0 }

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -9,15 +10,31 @@ import (
 	"github.com/spoolraft/spoolraft/history"
 )
 
+// soleNode has the methods of a [Broker] that need no state if the cluster has a single node.
+type soleNode struct{}
+
+func (soleNode) Leads() bool                                               { return true }
+func (soleNode) ConfirmPermit(context.Context) error                       { return nil }
+func (soleNode) Uninformed(context.Context) []string                       { return nil }
+func (soleNode) ExpectsMessage(_, _ string) bool                           { return true }
+func (soleNode) EmptySpool(context.Context, string) error                  { return errors.ErrUnsupported }
+func (soleNode) Rejection(context.Context, uint64, fsm.Command) fsm.Result { return fsm.Result{} }
+
+func (soleNode) Probe(context.Context, fsm.Command) (r fsm.Result, final bool, err error) {
+	return fsm.Result{}, false, nil
+}
+
 // localBroker applies commands immediately to its own state machine. Its clock advances only
 // when a test moves it.
 type localBroker struct {
-	mu      sync.Mutex
-	machine *fsm.Machine
-	index   uint64
-	nowMs   int64
-	changed chan struct{} // closed whenever the state or the clock changes
-	waiting chan struct{} // gets a value when a receive begins to wait
+	soleNode
+	mu           sync.Mutex
+	machine      *fsm.Machine
+	index        uint64
+	nowMs        int64
+	limitedUntil time.Time     // if set, when a rate limit allows the next delivery
+	changed      chan struct{} // closed whenever the state or the clock changes
+	waiting      chan struct{} // gets a value when a receive begins to wait
 }
 
 func newLocalBroker() *localBroker { return newLocalBrokerAt(fsm.LastVersion) }
@@ -88,8 +105,12 @@ func (b *localBroker) ReceiveMany(_ context.Context, spool, queue string, count,
 	return b.apply(fsm.Command{Op: fsm.OpReceiveMany, Spool: spool, Queue: queue, Count: count, MaxBytes: maxBytes}), nil
 }
 
-// Await wakes every waiter at every change.
+// Await wakes every waiter at every change, or at the end of a rate limit.
 func (b *localBroker) Await(spool, queue string, wake func()) (leave func()) {
+	if wait := time.Until(b.limitedUntil); wait > 0 {
+		timer := time.AfterFunc(wait, wake)
+		return func() { timer.Stop() }
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.machine.Receivable(spool, queue, b.nowMs).Code != fsm.CodeEmpty {
@@ -105,6 +126,14 @@ func (b *localBroker) Await(spool, queue string, wake func()) (leave func()) {
 	}()
 	b.waiting <- struct{}{}
 	return func() { close(left) }
+}
+
+func (b *localBroker) ReceiveWith(_ context.Context, c fsm.Command) (fsm.Result, error) {
+	return b.apply(c), nil
+}
+
+func (b *localBroker) AwaitKey(spool, queue string, _ fsm.Fingerprint, wake func()) (leave func()) {
+	return b.Await(spool, queue, wake)
 }
 
 func (b *localBroker) Read(_ context.Context, q fsm.Query) (fsm.Answer, error) {
@@ -136,6 +165,8 @@ func (b *localBroker) NowMs() int64 {
 	return b.nowMs
 }
 
+func (b *localBroker) LeaderTimeMs() (int64, bool) { return b.NowMs(), true }
+
 func (b *localBroker) SpoolState(spool string) fsm.Code {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -146,6 +177,7 @@ func (b *localBroker) Ready() error { return nil }
 
 // fakeBroker returns preset results, and records the commands and queries that it gets.
 type fakeBroker struct {
+	soleNode
 	mu       sync.Mutex
 	commands []fsm.Command
 	queries  []fsm.Query
@@ -225,6 +257,17 @@ func (b *fakeBroker) Await(_, _ string, wake func()) (leave func()) {
 	return func() {}
 }
 
+func (b *fakeBroker) ReceiveWith(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+	if c.Op == fsm.OpReceiveMany {
+		return b.ReceiveMany(ctx, c.Spool, c.Queue, c.Count, c.MaxBytes)
+	}
+	return b.Receive(ctx, c.Spool, c.Queue)
+}
+
+func (b *fakeBroker) AwaitKey(spool, queue string, _ fsm.Fingerprint, wake func()) (leave func()) {
+	return b.Await(spool, queue, wake)
+}
+
 func (b *fakeBroker) Read(_ context.Context, q fsm.Query) (fsm.Answer, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -246,10 +289,11 @@ func (b *fakeBroker) Documents(fsm.DocumentKind) ([]fsm.DocumentInfo, <-chan str
 	return nil, nil
 }
 
-func (b *fakeBroker) Sealer() (fsm.Sealer, bool) { return fsm.Sealer{}, !b.noSecret }
-func (b *fakeBroker) NowMs() int64               { return 0 }
-func (b *fakeBroker) SpoolState(string) fsm.Code { return b.state }
-func (b *fakeBroker) Ready() error               { return b.notReady }
+func (b *fakeBroker) Sealer() (fsm.Sealer, bool)  { return fsm.Sealer{}, !b.noSecret }
+func (b *fakeBroker) NowMs() int64                { return 0 }
+func (b *fakeBroker) LeaderTimeMs() (int64, bool) { return 0, true }
+func (b *fakeBroker) SpoolState(string) fsm.Code  { return b.state }
+func (b *fakeBroker) Ready() error                { return b.notReady }
 func (b *fakeBroker) asked() (proposals, all int) {
 	return len(b.commands), len(b.commands) + len(b.queries) + len(b.histories) + b.receives
 }
@@ -263,21 +307,4 @@ func (b *fakeBroker) proposed() fsm.Command {
 		return fsm.Command{}
 	}
 	return b.commands[0]
-}
-
-// currentBroker is a localBroker that is also a [DeliveryBroker].
-type currentBroker struct{ *localBroker }
-
-func (b currentBroker) ReceiveWith(_ context.Context, c fsm.Command) (fsm.Result, error) {
-	return b.apply(c), nil
-}
-
-func (b currentBroker) AwaitKey(spool, queue string, _ fsm.Fingerprint, wake func()) (leave func()) {
-	return b.Await(spool, queue, wake)
-}
-
-func (b currentBroker) Rules() fsm.Version {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.machine.Rules()
 }

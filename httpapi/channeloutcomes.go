@@ -21,18 +21,6 @@ type rejectionJSON struct {
 	Cause string `json:"cause"`
 }
 
-// outcomeCounter is an optional extension of [Channels]. Package host documents its method.
-type outcomeCounter interface {
-	Outcomes(name string) host.Outcomes
-}
-
-func (s *Server) channelOutcomes(name string) host.Outcomes {
-	if counter, ok := s.channels.(outcomeCounter); ok {
-		return counter.Outcomes(name)
-	}
-	return host.Outcomes{}
-}
-
 // outcomesOf returns nil for a channel that has had no delivery.
 func outcomesOf(o host.Outcomes) *outcomesJSON {
 	if len(o.Counts) == 0 {

@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -29,6 +28,8 @@ type Channels interface {
 	// Status returns the status of a channel on this node. It reports false if this node does
 	// not know the channel.
 	Status(name string) (host.Status, bool)
+	// Outcomes describes the deliveries to a channel on this node.
+	Outcomes(name string) host.Outcomes
 	// Quarantined returns the channels that this node does not run, with the reasons.
 	Quarantined() map[string]string
 	// Degraded returns the channels whose store of deduplication keys is failing. For each channel, it
@@ -40,13 +41,10 @@ type Channels interface {
 	// Check validates a configuration that is about to be stored. The error is a
 	// *channel.ConfigError or an fsm.ErrNotApplied.
 	Check(name string, config *channel.Config) error
+	// CheckConnector is like Check, for a connector.
+	CheckConnector(name string, connector *channel.Connector) error
 	// Await waits briefly until this node has loaded the given version of a channel.
 	Await(name string, version uint64)
-}
-
-// connectorChecker is an optional extension of [Channels]. Package host documents its method.
-type connectorChecker interface {
-	CheckConnector(name string, connector *channel.Connector) error
 }
 
 // documentJSON is the JSON form of a channel or a connector. For a channel, it reports the state on the
@@ -104,19 +102,18 @@ func (c *request) readDocumentName() *problem {
 }
 
 // checkDocument validates the channel or connector configuration in the request body, and returns it as
-// compact JSON. It also returns the lowest version of the Raft log's format and rules that supports the
-// configuration.
-func (c *request) checkDocument() (text string, since fsm.Version, p *problem) {
+// compact JSON.
+func (c *request) checkDocument() (text string, p *problem) {
 	body := input.TrimByteOrderMark(c.payload)
 	if !utf8.ValidString(body) {
-		return "", 0, problemOfInput(input.NotJSON(body))
+		return "", problemOfInput(input.NotJSON(body))
 	}
 	var err error
 	if c.op.documentKind == fsm.ConnectorDocument {
 		var connector *channel.Connector
 		connector, err = channel.ParseConnector([]byte(body))
-		if checker, ok := c.s.channels.(connectorChecker); ok && err == nil {
-			err = checker.CheckConnector(c.document, connector)
+		if err == nil {
+			err = c.s.channels.CheckConnector(c.document, connector)
 		}
 	} else {
 		var config *channel.Config
@@ -125,29 +122,29 @@ func (c *request) checkDocument() (text string, since fsm.Version, p *problem) {
 			err = &channel.ConfigError{Path: "$.deduplication.header", What: "must not start with " + headerPrefix + ", which is reserved for the queue API"}
 		}
 		if err == nil {
-			since, err = config.Needs(), c.s.channels.Check(c.document, config)
+			err = c.s.channels.Check(c.document, config)
 		}
 	}
 	var wrong *channel.ConfigError
 	if errors.As(err, &wrong) {
-		return "", 0, problemInvalidConfig(wrong)
+		return "", problemInvalidConfig(wrong)
 	}
 	if errors.Is(err, fsm.ErrNotApplied) || errors.Is(err, fsm.ErrClosed) {
-		return "", 0, cmp.Or(problemOfBehind(err), unavailable(err))
+		return "", unavailable(err)
 	}
 	var b bytes.Buffer
 	if json.Compact(&b, []byte(body)) != nil {
-		return "", 0, problemOfInput(input.NotJSON(body))
+		return "", problemOfInput(input.NotJSON(body))
 	}
-	return b.String(), since, nil
+	return b.String(), nil
 }
 
 func putDocument(c *request) *problem {
-	text, since, p := c.checkDocument()
+	text, p := c.checkDocument()
 	if p != nil {
 		return p
 	}
-	result, p := c.do(&fsm.Command{Op: fsm.OpPutDocument, Kind: c.op.documentKind, Name: c.document, Payload: text, Since: since})
+	result, p := c.do(&fsm.Command{Op: fsm.OpPutDocument, Kind: c.op.documentKind, Name: c.document, Payload: text})
 	if p != nil {
 		return p
 	}
@@ -196,7 +193,7 @@ func (c *request) documentOf(d *fsm.DocumentInfo) documentJSON {
 		out.State = host.StateLoading
 		if s, ok := c.s.channels.Status(d.Name); ok {
 			out.State, out.Reason = s.State, s.Reason
-			out.RejectedInARow = c.s.channelOutcomes(d.Name).RejectedInARow
+			out.RejectedInARow = c.s.channels.Outcomes(d.Name).RejectedInARow
 		}
 	}
 	return out
@@ -208,7 +205,7 @@ func channelStatus(c *request) *problem {
 		return problemOfDocument(fsm.CodeDocumentNotFound, c.op.documentKind, 0)
 	}
 	out := channelStatusJSON{Name: c.document, State: s.State, Reason: s.Reason, Detail: s.Detail, Warning: s.Warning, Since: format.Time(s.Since.UnixMilli()), Store: s.Store}
-	out.Outcomes = outcomesOf(c.s.channelOutcomes(c.document))
+	out.Outcomes = outcomesOf(c.s.channels.Outcomes(c.document))
 	if s.Store == channel.BackendRaft {
 		t := &s.Claims.Totals
 		out.Claims = &claimsJSON{s.Claims.Open, s.Claims.Settled, t.Claimed, t.Settled, t.Released, t.Lapsed}

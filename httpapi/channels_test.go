@@ -24,7 +24,12 @@ func (b *localBroker) Documents(kind fsm.DocumentKind) ([]fsm.DocumentInfo, <-ch
 	return b.machine.ImageAt(b.nowMs).Read(fsm.Query{Kind: fsm.QueryDocuments, Document: kind, Limit: fsm.MaxDocuments}).Documents, b.changed
 }
 
-func (*localBroker) Rules() fsm.Version  { return fsm.LastVersion }
+func (b *localBroker) AppliedIndex() uint64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.index
+}
+
 func (b *localBroker) Alone() bool       { return false }
 func (b *localBroker) ClusterID() string { return "c" }
 func (b *localBroker) Upgraded() bool    { return false }
@@ -47,12 +52,14 @@ func (fakeChannels) Replay(_ context.Context, name string) (channel.Replayed, er
 	}
 	return channel.Replayed{Processed: 3, Repeats: 2, Failed: 1, Remaining: 4, Stopped: errors.New("no leader")}, nil
 }
-func (fakeChannels) Status(string) (host.Status, bool)   { return host.Status{}, false }
-func (fakeChannels) Quarantined() map[string]string      { return nil }
-func (fakeChannels) Degraded() map[string]string         { return nil }
-func (fakeChannels) OwnCall(string) bool                 { return false }
-func (fakeChannels) Check(string, *channel.Config) error { return nil }
-func (fakeChannels) Await(string, uint64)                {}
+func (fakeChannels) Status(string) (host.Status, bool)               { return host.Status{}, false }
+func (fakeChannels) Quarantined() map[string]string                  { return nil }
+func (fakeChannels) Degraded() map[string]string                     { return nil }
+func (fakeChannels) OwnCall(string) bool                             { return false }
+func (fakeChannels) Check(string, *channel.Config) error             { return nil }
+func (fakeChannels) CheckConnector(string, *channel.Connector) error { return nil }
+func (fakeChannels) Outcomes(string) host.Outcomes                   { return host.Outcomes{} }
+func (fakeChannels) Await(string, uint64)                            {}
 
 // channelServer is an API server that runs channels, together with a backend HTTP server that the channels
 // call when they process a delivery. Each such call is a "step".

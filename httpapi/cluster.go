@@ -5,6 +5,8 @@ import (
 	"errors"
 	"io"
 	"net/http"
+
+	"github.com/spoolraft/spoolraft/fsm"
 )
 
 // Cluster is the part of a node that administers the cluster. A failed change returns a
@@ -23,6 +25,8 @@ type Cluster interface {
 	// Backup returns the state of the whole cluster, including every change that was acknowledged earlier. The
 	// cluster keeps serving requests while the caller writes the backup.
 	Backup(ctx context.Context) (io.WriterTo, error)
+	// FinishUpgrade makes a held upgrade permanent, and returns the log version that the cluster has adopted.
+	FinishUpgrade(ctx context.Context) (fsm.Version, error)
 	// Missing returns the members that this node has not heard from recently.
 	Missing() []string
 }

@@ -9,21 +9,12 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// upgrader is an optional extension of [Cluster]. Package cluster documents its method.
-type upgrader interface {
-	FinishUpgrade(ctx context.Context) (fsm.Version, error)
-}
-
 type upgradeJSON struct {
 	LogVersion fsm.Version `json:"logVersion"`
 }
 
 func finishUpgrade(c *request) *problem {
-	cluster, ok := c.s.cluster.(upgrader)
-	if !ok {
-		return problemPathNotFound
-	}
-	version, err := cluster.FinishUpgrade(c.permitted(context.Background()))
+	version, err := c.s.cluster.FinishUpgrade(c.permitted(context.Background()))
 	if unfit, ok := errors.AsType[*fsm.BehindError](err); ok {
 		return upgradePending("An upgrade can finish only while every member is up and runs the new release, so this request changed nothing. Start or upgrade " +
 			strings.Join(unfit.Nodes, ", ") + ", and then retry.")

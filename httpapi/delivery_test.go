@@ -24,7 +24,7 @@ const (
 func newDeliveryServer(t *testing.T, settings string, change ...func(*Config)) (*Server, *localBroker) {
 	t.Helper()
 	b := newLocalBroker()
-	s := newTestServer(t, currentBroker{b}, change...)
+	s := newTestServer(t, b, change...)
 	newQueue(t, s, settings)
 	wantStatus(t, do(s, "PUT", deadQueue, ""), 201)
 	return s, b
@@ -173,7 +173,7 @@ func TestReceiveKey(t *testing.T) {
 
 // keyWaiter is a broker that panics if a long poll waits through Await instead of AwaitKey. Only AwaitKey
 // takes the receive key, the idempotency key that makes a receive safe to retry.
-type keyWaiter struct{ currentBroker }
+type keyWaiter struct{ *localBroker }
 
 func (keyWaiter) Await(string, string, func()) (leave func()) {
 	panic("the wait ignores its receive key")
@@ -183,7 +183,7 @@ func (keyWaiter) Await(string, string, func()) (leave func()) {
 // message. Both requests carry the same receiveKey parameter, by which the server recognizes the retry.
 func TestLongPollsShareAReceiveKey(t *testing.T) {
 	b := newLocalBroker()
-	s := newTestServer(t, keyWaiter{currentBroker{b}})
+	s := newTestServer(t, keyWaiter{b})
 	newQueue(t, s, "")
 	addr, _ := listen(t, s)
 	var polls [2]<-chan response
@@ -367,7 +367,7 @@ func TestJobTakesOnlyWhatWasCounted(t *testing.T) {
 	}
 }
 
-func TestAsOfFitsReleasedClients(t *testing.T) {
+func TestAsOfFitsGeneratedClients(t *testing.T) {
 	released := regexp.MustCompile(`^[1-9][0-9]{0,18}-[0-9]{1,19}-[0-9]{1,14}$`)
 	for _, id := range []fsm.MessageID{{Queue: 1}, {Queue: 7, Message: 1080}, {Queue: 1e5, Message: 2e13}, {Queue: 2e13 + 7, Message: 1e5}, {Queue: 9e13 + 7, Message: 9e13}} {
 		for _, changes := range []uint64{0, 1, 10, 1e13 - 1} {
@@ -408,90 +408,16 @@ func TestAsOfIdentifiesAQueueCreatedAfterARestore(t *testing.T) {
 	}
 }
 
-// upgradingBroker rejects commands that need a later log version than the cluster has upgraded to, as a
-// real cluster does.
-type upgradingBroker struct{ currentBroker }
-
-func (b upgradingBroker) Do(_ context.Context, c *fsm.Command) (fsm.Result, error) {
-	if c.Needs() > b.Rules() {
-		return fsm.Result{}, &fsm.BehindError{Nodes: []string{"n3"}}
-	}
-	return b.apply(*c), nil
-}
-
-func (b upgradingBroker) ReceiveWith(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	return b.Do(ctx, &c)
-}
-
-func (b upgradingBroker) DoAll(ctx context.Context, cs []fsm.Command) []fsm.Outcome {
-	outcomes := make([]fsm.Outcome, len(cs))
-	for i := range cs {
-		outcomes[i].Result, outcomes[i].Err = b.Do(ctx, &cs[i])
-	}
-	return outcomes
-}
-
-func TestFeaturesWaitForTheUpgrade(t *testing.T) {
-	b := newLocalBrokerAt(fsm.DeliveryOptions - 1)
-	s := newTestServer(t, upgradingBroker{currentBroker{b}})
-	newQueue(t, s, "")
-	held, handle := leaseOne(t, s), listedMessages(t, s, testQueue)[0].Handle
-	lease := header{headerLease, held}
-	for _, r := range []struct {
-		target, body string
-		h            header
-	}{
-		{"PATCH " + testQueue, `{"retryBackoff":{"initialSeconds":1,"maxSeconds":1}}`, nil},
-		{"PATCH " + testQueue, `{"deadLetterQueue":"dead"}`, nil},
-		{"PATCH " + testQueue, `{"unlimitedRetries":true}`, nil},
-		{"PUT " + testQueue + "/jobs/j", `{"action":"move","toOrigin":true}`, nil},
-		{"PATCH " + testQueue, `{"tenantConcurrency":1}`, nil},
-		{"POST " + testQueue + "/send", "", header{headerTenant, "acme"}},
-		{"PUT " + testTopic, "", nil},
-		{"POST " + testTopic + "/publish", "", nil},
-		{"POST " + testQueue + "/send", "", header{headerGroup, "g"}},
-		{"POST " + testQueue + "/send", "", header{headerAttributes, `{"a":"b"}`}},
-		{"POST " + testQueue + "/recv?receiveKey=k", "", nil},
-		{"POST " + testQueue + "/recv?leaseSeconds=1", "", nil},
-		{"POST " + batchReceiveURL + "?max=2&perGroup=2", "", nil},
-		{"POST " + spoolURL + "/renew?leaseSeconds=1", "", lease},
-		{"POST " + spoolURL + "/ack?repeatable=true", "", lease},
-		{"POST " + spoolURL + "/nack", "", append(header{headerDelay, "0"}, lease...)},
-		{"POST " + spoolURL + "/fail", "", append(header{headerReason, "why"}, lease...)},
-		{"POST " + spoolURL + "/ack-and-send?repeatable=true", "", append(header{headerQueue, "orders"}, lease...)},
-		{"POST " + spoolURL + "/recover?restartRetention=true", "", header{headerHandle, handle}},
-	} {
-		method, target, _ := strings.Cut(r.target, " ")
-		if p := wantProblem(t, do(s, method, target, r.body, r.h...), 503, "upgrade_pending"); !strings.Contains(p.Message, "n3") {
-			t.Errorf("%s: %s", r.target, p.Message)
-		}
-	}
-	for _, c := range clients {
-		wantStatuses(t, c.send(t, s, "", sentItem{group: "g"}, sentItem{}, sentItem{group: "g"}), 503, 201, 503)
-		wantStatuses(t, c.settleAll(t, s, settledItem{lease: held, op: "nack", reason: "why"}, settledItem{lease: held, op: "renew"}), 503, 204)
-	}
-	// Requests without the new options still work, and asOf has the format that older nodes can parse.
-	wantStatus(t, do(s, "POST", spoolURL+"/nack?repeatable=false", "", lease...), 204)
-	asOf := queueStats(t, s, testQueue).AsOf
-	wantStatus(t, do(s, "PUT", testQueue+"/jobs/j", `{"action":"recover","asOf":"`+asOf+`"}`), 201)
-	features := func() string { return fmt.Sprint(fields(t, do(s, "GET", "/v1/features", ""))["features"]) }
-	before := features()
-	b.apply(fsm.AdoptRules(fsm.DeliveryOptions, false))
-	if after := features(); asOf != "1-3-1767323045678" || before != "[]" || after != "[delivery]" {
-		t.Errorf("asOf %s, features %s and then %s", asOf, before, after)
-	}
-	b.apply(fsm.AdoptRules(fsm.ExpiryOptions, false))
-	if got := features(); got != "[delivery expiry topics tenants]" {
-		t.Errorf("the features of version 28 are %s", got)
+func TestFeatures(t *testing.T) {
+	const want = "[delivery expiry topics tenants schedules trail coalescing sparing deliveryTimes priorities runNow]"
+	s := newTestServer(t, &fakeBroker{err: fsm.ErrNoLeader, noSecret: true})
+	if got := fmt.Sprint(fields(t, do(s, "GET", "/v1/features", ""))["features"]); got != want {
+		t.Errorf("the features are %s", got)
 	}
 }
 
-// TestBrokerWithoutDeliveryMethods checks that the server works with a Broker that does not implement
-// DeliveryBroker, such as one written for an earlier release.
-func TestBrokerWithoutDeliveryMethods(t *testing.T) {
-	b := &fakeBroker{}
-	wantStatus(t, do(newTestServer(t, b), "POST", testQueue+"/recv?leaseSeconds=5", ""), 200)
-	if got := b.proposed(); got.Op != fsm.OpReceive || got.LeaseSeconds != 5 {
-		t.Errorf("%+v", got)
-	}
+func TestOptionsMayStateTheirDefaults(t *testing.T) {
+	s, _ := newDeliveryServer(t, "")
+	lease := leaseOne(t, s, headerPriority, "0")
+	wantStatus(t, do(s, "POST", spoolURL+"/nack?repeatable=false", "", headerLease, lease), 204)
 }

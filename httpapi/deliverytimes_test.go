@@ -4,8 +4,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/spoolraft/spoolraft/fsm"
 )
 
 func TestEveryKindOfSendTakesADeliveryTime(t *testing.T) {
@@ -69,13 +67,4 @@ func TestMistakesInADeliveryTimeAreExplained(t *testing.T) {
 	}
 	wantTotals(t, s, 0, 0)
 	wantStatus(t, do(s, "POST", testQueue+"/send", "", headerDeliverAt, inTenYears.Format(time.RFC3339)), 201)
-}
-
-func TestDeliveryTimesWaitForTheUpgrade(t *testing.T) {
-	s := newTestServer(t, upgradingBroker{currentBroker{newLocalBrokerAt(fsm.DeliveryTimes - 1)}})
-	newQueue(t, s, "")
-	wantProblem(t, do(s, "POST", testQueue+"/send", "", headerDeliverAt, "2027-03-01T09:00:00Z"), 503, "upgrade_pending")
-	for _, c := range clients {
-		wantStatuses(t, c.send(t, s, "", sentItem{deliverAt: time.Now()}, sentItem{}), 503, 201)
-	}
 }

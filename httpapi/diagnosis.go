@@ -30,7 +30,7 @@ type troubledQueueJSON struct {
 }
 
 func listTroubles(c *request) *problem {
-	answer, p := c.readOrReadLocally(fsm.Query{Kind: fsm.QueryDiagnosis, Names: c.query.queues})
+	answer, p := c.read(fsm.Query{Kind: fsm.QueryDiagnosis, Names: c.query.queues})
 	if p != nil {
 		return p
 	}
@@ -60,13 +60,9 @@ func (c *request) explainSpool(a *fsm.Answer) []explain.Explanation {
 // causesOf explains why the messages of a queue wait, and then what is wrong with its spool. It returns nil if
 // it cannot tell, because the queue is worth showing without the causes.
 func (c *request) causesOf(q *fsm.QueueStats) []causeJSON {
-	askedForStale := c.query.stale
-	answer, p := c.readOrReadLocally(fsm.Query{Kind: fsm.QueryDiagnosis, Queue: c.queue})
+	answer, p := c.read(fsm.Query{Kind: fsm.QueryDiagnosis, Queue: c.queue})
 	if p != nil {
 		return nil
-	}
-	if !askedForStale {
-		delete(c.w.Header(), headerAppliedIndex) // The queue itself came from the leader.
 	}
 	c.query.handle = c.loadSealer()
 	causes := []causeJSON{}
@@ -82,13 +78,4 @@ func (c *request) causesOf(q *fsm.QueueStats) []causeJSON {
 		causes = append(causes, causeJSON{Explanation: e})
 	}
 	return causes
-}
-
-// readOrReadLocally runs a query that the leader may not know during an upgrade. Until the cluster has adopted the
-// query's log version, it reads this node's own state.
-func (c *request) readOrReadLocally(q fsm.Query) (fsm.Answer, *problem) {
-	if c.s.delivery.Rules() < q.Needs() {
-		c.query.stale = true
-	}
-	return c.read(q)
 }

@@ -19,35 +19,33 @@ func wantText(t *testing.T, body string, wanted ...string) {
 }
 
 func TestAQueueExplainsItsWaitsOnRequest(t *testing.T) {
-	for _, version := range []fsm.Version{fsm.Diagnoses - 1, fsm.LastVersion} {
-		b := newLocalBrokerAt(version)
-		s := newTestServer(t, currentBroker{b})
-		newQueue(t, s, `{"leaseTimeoutSeconds":0}`)
-		for range 3 {
-			wantStatus(t, do(s, "POST", testQueue+"/send", "x", "Spooler-Group", "g"), 201)
-		}
-		wantStatus(t, do(s, "POST", testQueue+"/recv", ""), 200)
-		b.nowMs += 90_000
+	b := newLocalBroker()
+	s := newTestServer(t, b)
+	newQueue(t, s, `{"leaseTimeoutSeconds":0}`)
+	for range 3 {
+		wantStatus(t, do(s, "POST", testQueue+"/send", "x", "Spooler-Group", "g"), 201)
+	}
+	wantStatus(t, do(s, "POST", testQueue+"/recv", ""), 200)
+	b.nowMs += 90_000
 
-		w := do(s, "GET", testQueue, "", "Prefer", "causes")
-		wantText(t, w.Body.String(), `"cause":"group_leased","severity":"warning"`, `"handle":"`, "may then run twice",
-			"Message 1-1 has been in flight for 1m 30s. It holds up 2 messages. Unless it is renewed, its lease ends in 3d 23h.")
-		if index := w.Header().Get(headerAppliedIndex); index != "" {
-			t.Errorf("at version %d, the queue is marked as stale", version)
-		}
-		if body := do(s, "GET", testQueue, "").Body.String(); strings.Contains(body, "causes") {
-			t.Errorf("a plain request got %s", body)
-		}
-		w = do(s, "GET", testTroubles, "")
-		wantText(t, w.Body.String(), `"queueCount":1,"queues":[{"name":"orders","seconds":90}]`)
-		if isStale := w.Header().Get(headerAppliedIndex) != ""; isStale != (version < fsm.Diagnoses) {
-			t.Errorf("at version %d, the troubles are marked as stale: %t", version, isStale)
-		}
+	w := do(s, "GET", testQueue, "", "Prefer", "causes")
+	wantText(t, w.Body.String(), `"cause":"group_leased","severity":"warning"`, `"handle":"`, "may then run twice",
+		"Message 1-1 has been in flight for 1m 30s. It holds up 2 messages. Unless it is renewed, its lease ends in 3d 23h.")
+	if index := w.Header().Get(headerAppliedIndex); index != "" {
+		t.Error("the queue is marked as stale")
+	}
+	if body := do(s, "GET", testQueue, "").Body.String(); strings.Contains(body, "causes") {
+		t.Errorf("a plain request got %s", body)
+	}
+	w = do(s, "GET", testTroubles, "")
+	wantText(t, w.Body.String(), `"queueCount":1,"queues":[{"name":"orders","seconds":90}]`)
+	if index := w.Header().Get(headerAppliedIndex); index != "" {
+		t.Error("the troubles are marked as stale")
 	}
 }
 
 func TestAReadKeyLearnsOfAFullSpoolButNotItsQuota(t *testing.T) {
-	s := newTestServer(t, currentBroker{newLocalBroker()}, withKeys(t))
+	s := newTestServer(t, newLocalBroker(), withKeys(t))
 	all := []string{"Authorization", "Bearer all-key"}
 	asReader := func() string { return do(s, "GET", testTroubles, "", "Authorization", "Bearer read-key").Body.String() }
 	wantStatus(t, do(s, "PUT", testQueue, "", all...), 201)
@@ -71,7 +69,7 @@ func TestFullMemoryForKeysIsATrouble(t *testing.T) {
 }
 
 func TestSearchMessages(t *testing.T) {
-	s := newTestServer(t, currentBroker{newLocalBroker()})
+	s := newTestServer(t, newLocalBroker())
 	newQueue(t, s, "")
 	for _, payload := range []string{"order-7", "order-1042", "ORDER-1042 again", "order-8"} {
 		wantStatus(t, do(s, "POST", testQueue+"/send", payload), 201)

@@ -14,8 +14,6 @@
 //
 // DESIGN.md gives the reasons and the rejected alternatives.
 //
-// Applications should use package client. This package is for programs that embed a node.
-//
 // # Map of the files
 //
 // A request passes these files in order:
@@ -41,7 +39,7 @@
 //	channel*.go                       channels, their deliveries, and connectors
 //	spool*.go, keyhandlers.go         spools; stored API keys
 //	cluster*.go, backup.go            membership and upgrades; backups
-//	health.go, features.go            probes; what all nodes support
+//	health.go, features.go            probes; the list of features
 //	sqs*.go, faultrules.go            the ways into the packages internal/sqs and faults
 //
 // These observe requests:
@@ -50,7 +48,7 @@
 //	metrics*.go, trace.go             metrics and spans; profiling.go serves Go's profiles
 //
 // Under internal, package input parses values, format writes them, batch has the encodings of batches, and apikey
-// stores keys. Package plain is a fast path that calls the same handlers. deprecated.go keeps released names.
+// stores keys. Package plain is a fast path that calls the same handlers.
 //
 // A new endpoint needs a row in routes.go, a handler, and an operation in openapi.yaml.
 package httpapi

@@ -235,15 +235,10 @@ func problemQueueNotFound(queue string) *problem {
 		message: "The queue " + queue + " does not exist in this spool, so nothing was changed. Create it first, or check its name."}
 }
 
-// problemQueueReplaced returns a 412 with the uid of the current queue. The argument is nil if the leader
-// runs an earlier version that does not report the current queue.
+// problemQueueReplaced returns a 412 with the uid of the current queue.
 func problemQueueReplaced(current *fsm.QueueInfo) *problem {
-	p := &problem{status: 412, kind: "queue_replaced",
+	return &problem{status: 412, kind: "queue_replaced", details: map[string]any{"uid": current.UID},
 		message: "The queue that the uid or asOf refers to was deleted, and a new queue now has its name. Nothing was changed."}
-	if current != nil {
-		p.details = map[string]any{"uid": current.UID}
-	}
-	return p
 }
 
 func problemRetention(maxSeconds uint64) *problem {
@@ -331,8 +326,6 @@ func problemOfBehind(err error) *problem {
 }
 
 func upgradePending(message string) *problem {
-	// Metrics count this response as outcomeUnavailable, because earlier releases did so and alerts may rely
-	// on it.
 	return &problem{status: 503, kind: "upgrade_pending", outcome: outcomeUnavailable, retryAfterSeconds: upgradeSeconds, message: message}
 }
 

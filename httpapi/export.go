@@ -27,7 +27,7 @@ func AppendExported(b []byte, a *fsm.Answer) []byte {
 	return e.AppendJSON(b)
 }
 
-// StableID returns the stable id of an inspected message as the API writes it. For the state of a release without
+// StableID returns the stable id of an inspected message as the API writes it. For a stored state without
 // stable ids, that is the id that the message gets in an upgrade.
 func StableID(a *fsm.Answer) string { return format.StableUUID(stableIDOf(a)).String() }
 

@@ -73,9 +73,6 @@ func findMessages(c *request) *problem {
 
 // findTrail is like findMessages, but also searches topics and channels, and follows each message through its moves.
 func findTrail(c *request) *problem {
-	if c.s.delivery.Rules() < fsm.Trails {
-		return findMessages(c)
-	}
 	if p := c.prepareSearch(); p != nil {
 		return p
 	}
@@ -111,7 +108,7 @@ func (c *request) prepareSearch() *problem {
 
 func (c *request) lookUpID() (fsm.Answer, *problem) {
 	q := fsm.Query{Kind: fsm.QueryFind, Message: c.query.id}
-	if c.query.stableID && c.s.delivery.Rules() >= fsm.StableIDs { // Earlier, an SQS MessageId encodes the ordinary id.
+	if c.query.stableID {
 		q.Kind = fsm.QueryFindStable
 	}
 	return c.read(q)

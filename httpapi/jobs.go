@@ -131,14 +131,11 @@ func parseAction(s string) (fsm.Action, bool) {
 
 // formatPoint encodes an [fsm.Point], a moment in a queue's history, as an opaque token.
 //
-// Clients generated from a released OpenAPI document accept only a token of three numbers, with at most
+// Clients generated from the OpenAPI document accept only a token of three numbers, with at most
 // 19, 19 and 14 digits. A point whose Changes field is set has four numbers, so formatPoint packs it into
 // that form. It concatenates the lengths of the queue number and the message number, the two numbers
 // themselves, and Changes. These digits are split across the first two parts of the token. The third part
 // is the time, with a leading zero that marks the token as packed.
-//
-// The Changes field is set only from log version [fsm.DeliveryOptions] on, so by then every node can parse
-// a packed token.
 func formatPoint(p fsm.Point) string {
 	switch {
 	case p == fsm.Point{}:

@@ -139,7 +139,7 @@ func TestFindFlow(t *testing.T) {
 }
 
 func TestJobForARange(t *testing.T) {
-	b := newLocalBrokerAt(fsm.LastVersion)
+	b := newLocalBroker()
 	s := newTestServer(t, b)
 	newQueue(t, s, "")
 	var ids []string

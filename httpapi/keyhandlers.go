@@ -9,7 +9,7 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/format"
 )
 
-// scopesJSON lists the scopes of an API key. Clients that were generated from a released OpenAPI document reject
+// scopesJSON lists the scopes of an API key. Clients that were generated from the OpenAPI document reject
 // a response with an unknown value in Scopes, so later scopes have their own field.
 type scopesJSON struct {
 	Scopes      []string `json:"scopes"`

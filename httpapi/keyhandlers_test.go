@@ -184,13 +184,7 @@ func TestRevokedKeysAreEvicted(t *testing.T) {
 // TestKeysEndWithTheirSpool checks that a key does not apply to a later spool with the same
 // name.
 func TestKeysEndWithTheirSpool(t *testing.T) {
-	for _, version := range []fsm.Version{fsm.WholeSpools - 1, fsm.LastVersion} {
-		t.Run(fmt.Sprint("log version ", version), func(t *testing.T) { testKeysEndWithTheirSpool(t, version) })
-	}
-}
-
-func testKeysEndWithTheirSpool(t *testing.T, version fsm.Version) {
-	s := newTestServer(t, newLocalBrokerAt(version), withKeys(t))
+	s := newTestServer(t, newLocalBroker(), withKeys(t))
 	remake := func() {
 		t.Helper()
 		wantStatus(t, do(s, "PUT", "/v1/spools/team", "{}", asAdmin...), 201)
@@ -230,26 +224,6 @@ func testKeysEndWithTheirSpool(t *testing.T, version fsm.Version) {
 			t.Errorf("%s of %s gets %d, want %d", want.key, want.spool, got, want.status)
 		}
 	}
-}
-
-// undeletableSpools is a broker that fails every spool deletion.
-type undeletableSpools struct{ *localBroker }
-
-func (b undeletableSpools) Do(ctx context.Context, c *fsm.Command) (fsm.Result, error) {
-	if c.Op == fsm.OpDeleteSpool {
-		return fsm.Result{}, fsm.ErrNotApplied
-	}
-	return b.localBroker.Do(ctx, c)
-}
-
-// TestFailedSpoolDeletionAfterKeyChange makes a spool deletion fail after it has already changed an API
-// key, as it can during an upgrade. The response must not claim that nothing was changed.
-func TestFailedSpoolDeletionAfterKeyChange(t *testing.T) {
-	s := newTestServer(t, undeletableSpools{newLocalBrokerAt(fsm.WholeSpools - 1)}, withKeys(t))
-	wantStatus(t, do(s, "PUT", "/v1/spools/team", "{}", asAdmin...), 201)
-	wantStatus(t, do(s, "DELETE", "/v1/spools/team", "", asAdmin...), 503)
-	wantStatus(t, do(s, "PUT", "/v1/keys/"+idOf("srk_one"), `{"name": "k", "scopes": ["read"], "spools": ["team"]}`, asAdmin...), 201)
-	wantProblem(t, do(s, "DELETE", "/v1/spools/team", "", asAdmin...), 500, "operation_unconfirmed")
 }
 
 // revokingBackup is a fake cluster whose backup writes one piece, calls revoke to revoke the client's API

@@ -26,7 +26,7 @@ const (
 //	Reload(text io.Reader, lenient bool) (warning string, err error)
 //
 // After an error, the keys are unchanged. If lenient is set, Reload only warns about some lines that it
-// would otherwise reject, because the first release accepted them.
+// would otherwise reject, so that a key file with such lines keeps working.
 type Keys = apikey.File
 
 // ParseKeys reads a key file, which has one key on each line:

@@ -29,7 +29,7 @@ type statsJSON struct {
 	DiscardedTotal  uint64 `json:"discardedTotal"`
 	ExpiredTotal    uint64 `json:"expiredTotal"`
 	OldestCreatedAt string `json:"oldestCreatedAt,omitempty"` // omitted if there are no messages
-	SampledAt       string `json:"sampledAt,omitempty"`       // omitted if the leader runs an earlier version
+	SampledAt       string `json:"sampledAt,omitempty"`
 	StartedAt       string `json:"startedAt,omitempty"`
 	AsOf            string `json:"asOf,omitempty"` // a token that a client passes to a bulk job to limit it to the messages counted here (see formatPoint); omitted for a spool
 

@@ -259,9 +259,9 @@ func TestBatchMetadata(t *testing.T) {
 	})
 }
 
-// TestOlderBinaryClients checks that a binary batch encodes its items in the format that the client's
+// TestBinaryKindsFollowTheAcceptHeader checks that a binary batch encodes its items in the format that the client's
 // Accept header asks for, even if the message has metadata that this format cannot carry.
-func TestOlderBinaryClients(t *testing.T) {
+func TestBinaryKindsFollowTheAcceptHeader(t *testing.T) {
 	for accept, kind := range map[string]byte{"": 4, ";traceparent=1": 5, ";traceparent=1;metadata=1": 7} {
 		s, _ := newDeliveryServer(t, "")
 		wantStatus(t, do(s, "POST", testQueue+"/send", "x", headerGroup, "g"), 201)

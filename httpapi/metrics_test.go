@@ -61,7 +61,7 @@ func TestMetrics(t *testing.T) {
 	}
 }
 
-func TestAPendingUpgradeKeepsItsReleasedOutcome(t *testing.T) {
+func TestAPendingUpgradeCountsAsUnavailable(t *testing.T) {
 	s := newTestServer(t, &fakeBroker{err: &fsm.BehindError{Nodes: []string{"n2"}}})
 	wantProblem(t, do(s, "POST", testQueue+"/send", ""), 503, "upgrade_pending")
 	const want = `spoolraft_http_requests_total{operation="send",outcome="unavailable"} 1`

@@ -2672,7 +2672,7 @@ paths:
         a whole group. `topics`, `tenants`, `schedules`, `deliveryTimes`, `priorities` and `runNow` stand for those features. Ignore names that you do not know.
       responses:
         "200":
-          description: The features. The list lacks new ones during an upgrade, and while the node replays its log.
+          description: The features.
           headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" } }
           content:
             application/json:

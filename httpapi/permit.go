@@ -61,8 +61,7 @@ func (p *problem) isUnapplied() bool {
 // confirmKey checks the API key for a request that this node serves from its own state. The node may have
 // missed a revocation, so it asks the leader if it can.
 func (c *request) confirmKey() *problem {
-	node, ok := c.s.broker.(permit.Confirmer)
-	if !ok || c.s.anyKey || node.ConfirmPermit(c.permitted(context.Background())) == nil {
+	if c.s.anyKey || c.s.broker.ConfirmPermit(c.permitted(context.Background())) == nil {
 		return nil
 	}
 	return c.withdrawn
@@ -71,16 +70,9 @@ func (c *request) confirmKey() *problem {
 // headerUninformed lists the nodes that may not know yet that an API key or a channel has changed.
 const headerUninformed = "Spooler-Uninformed-Nodes"
 
-// spreader is an optional extension of [Broker]. Package cluster documents its method.
-type spreader interface {
-	Uninformed(ctx context.Context) []string
-}
-
 // awaitSpread waits until all nodes know of a change of permissions, and names those that do not.
 func (c *request) awaitSpread() {
-	if node, ok := c.s.broker.(spreader); ok {
-		if nodes := node.Uninformed(context.Background()); len(nodes) > 0 {
-			c.set(headerUninformed, strings.Join(nodes, ", "))
-		}
+	if nodes := c.s.broker.Uninformed(context.Background()); len(nodes) > 0 {
+		c.set(headerUninformed, strings.Join(nodes, ", "))
 	}
 }

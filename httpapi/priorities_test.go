@@ -4,8 +4,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/spoolraft/spoolraft/fsm"
 )
 
 func TestEveryKindOfSendTakesAPriority(t *testing.T) {
@@ -56,17 +54,6 @@ func TestMistakesInAPriorityAreExplained(t *testing.T) {
 		}
 	}
 	wantTotals(t, s, 0, 0)
-}
-
-func TestPrioritiesWaitForTheUpgrade(t *testing.T) {
-	s := newTestServer(t, upgradingBroker{currentBroker{newLocalBrokerAt(fsm.Priorities - 1)}})
-	newQueue(t, s, "")
-	wantProblem(t, do(s, "POST", testQueue+"/send", "", headerPriority, "1"), 503, "upgrade_pending")
-	wantProblem(t, do(s, "PUT", spoolURL+"/schedules/s", `{"everySeconds":60,"queue":"orders","priority":1}`), 503, "upgrade_pending")
-	wantStatus(t, do(s, "POST", testQueue+"/send", "", headerPriority, "0"), 201)
-	for _, c := range clients {
-		wantStatuses(t, c.send(t, s, "", sentItem{priority: 1}, sentItem{}), 503, 201)
-	}
 }
 
 func TestSQSConsumersGetThePriorityOrder(t *testing.T) {

@@ -65,8 +65,7 @@ var (
 
 	messageParams = paramState.bit() | paramTenant.bit() | paramGroup.bit() | paramLimit.bit() | paramAfterID.bit() | paramHandle.bit() | paramConsistency.bit()
 
-	// receiveOptions are the parameters of a receive that work only once the cluster's log format has reached
-	// the version [fsm.DeliveryOptions].
+	// receiveOptions are the parameters of a receive that need [Broker.ReceiveWith].
 	receiveOptions = paramLease.bit() | paramReceiveKey.bit()
 )
 

@@ -19,14 +19,14 @@ import (
 func receive(c *request) *problem {
 	return c.receiveWith(c.s.maxPayloadBytes, func(ctx context.Context) (fsm.Result, error) {
 		if c.hasReceiveOptions() {
-			return c.s.delivery.ReceiveWith(ctx, c.receiveCommand(fsm.OpReceive))
+			return c.s.broker.ReceiveWith(ctx, c.receiveCommand(fsm.OpReceive))
 		}
 		return c.s.broker.Receive(ctx, c.spool, c.queue)
 	}, c.deliver)
 }
 
-// workerWaitSeconds is the length of every long poll of the workers in this project's clients, in all of their
-// releases. Nothing else in a request tells them from a program that calls a client's receive method.
+// workerWaitSeconds is the length of every long poll of the workers in this project's clients. Nothing else
+// in a request tells them from a program that calls a client's receive method.
 const workerWaitSeconds = 2
 
 // hasReceiveOptions reports whether a receive needs a complete command.
@@ -35,11 +35,8 @@ func (c *request) hasReceiveOptions() bool {
 }
 
 // addressHash returns a hash of the client's address, by which a queue tells consumers on different machines from
-// a lone one. It returns 0 while the log cannot carry that.
+// a lone one.
 func (c *request) addressHash() uint32 {
-	if c.s.delivery.Rules() < fsm.AbandonedLeases {
-		return 0
-	}
 	address := cmp.Or(c.s.proxies.clientOf(c.r), addressIn(c.r.RemoteAddr)).As16()
 	return max(1, crc32.ChecksumIEEE(address[:]))
 }
@@ -50,7 +47,7 @@ func (c *request) receiveCommand(op fsm.Op) fsm.Command {
 	return fsm.Command{
 		Op: op, Spool: c.spool, Queue: c.queue, ReceiveKey: c.receiveKey, PerGroup: uint32(c.query.perGroup),
 		LeaseSeconds: uint32(c.query.leaseSeconds), HasLease: c.query.leaseSeconds > 0,
-		WaitedMs: c.waitedMs, AddressHash: c.addressHash(), MayAbandon: keyedByHand && c.s.delivery.Rules() >= fsm.AbandonedLeases,
+		WaitedMs: c.waitedMs, AddressHash: c.addressHash(), MayAbandon: keyedByHand,
 	}
 }
 
@@ -86,12 +83,10 @@ func (c *request) receiveWith(maxBytes int64, tryReceive func(context.Context) (
 	result, err := attempt(false)
 	if err == nil && c.waitsAfter(&result) && c.query.waitSeconds > 0 {
 		again := func(woken bool) (fsm.Result, error) {
-			if c.s.delivery.Rules() >= fsm.AbandonedLeases {
-				c.waitedMs = uint32(time.Since(begun).Milliseconds())
-			}
+			c.waitedMs = uint32(time.Since(begun).Milliseconds())
 			return attempt(woken)
 		}
-		return c.wait(begun.Add(time.Duration(c.query.waitSeconds)*time.Second), result.RetryAfterMs, again, deliver)
+		return c.wait(begun.Add(time.Duration(c.query.waitSeconds)*time.Second), again, deliver)
 	}
 	return c.finishReceive(&result, err, deliver)
 }

@@ -351,22 +351,25 @@ func TestNoNewWaitWhileShuttingDown(t *testing.T) {
 	wantStatus(t, do(s, "POST", testQueue+"/send", ""), 201)
 }
 
-// limitedBroker rejects receives until a given time, as a queue with a rate limit does.
-type limitedBroker struct {
-	*localBroker
-	until time.Time
-}
+// limitedBroker rejects receives until its limitedUntil, as a queue with a rate limit does.
+type limitedBroker struct{ *localBroker }
 
 func (b *limitedBroker) Receive(ctx context.Context, spool, queue string) (fsm.Result, error) {
-	if wait := time.Until(b.until); wait > 0 {
+	if wait := time.Until(b.limitedUntil); wait > 0 {
 		return fsm.Result{Code: fsm.CodeRateLimited, RetryAfterMs: wait.Milliseconds()}, nil
 	}
 	return b.localBroker.Receive(ctx, spool, queue)
 }
 
+func (b *limitedBroker) ReceiveWith(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+	return b.Receive(ctx, c.Spool, c.Queue)
+}
+
 func TestLongPollWaitsForARateLimitOnRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newTestServer(t, &limitedBroker{newLocalBroker(), time.Now().Add(3 * time.Second)})
+		b := &limitedBroker{newLocalBroker()}
+		b.limitedUntil = time.Now().Add(3 * time.Second)
+		s := newTestServer(t, b)
 		newQueue(t, s, "")
 		wantStatus(t, do(s, "POST", testQueue+"/send", "job"), 201)
 		wantProblem(t, do(s, "POST", testQueue+"/recv", ""), 429, "rate_limited")

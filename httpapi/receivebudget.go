@@ -11,12 +11,6 @@ import (
 // reserves the largest response before it leases anything. Only a few such reservations fit at once, and idle
 // consumers must not make the others wait for them.
 
-// prober is an optional extension of [Broker]. Package cluster documents its methods.
-type prober interface {
-	ExpectsMessage(spool, queue string) bool
-	Probe(ctx context.Context, receive fsm.Command) (r fsm.Result, final bool, err error)
-}
-
 // receiveWithinBudget reserves maxBytes, tries a receive, and reduces the reservation to the size of the result.
 // The parameter woken says that a long poll was told of a message.
 //
@@ -24,18 +18,15 @@ type prober interface {
 // once, it first asks the leader whether it would get anything. Unless it was woken, it also leaves half of the
 // memory to others.
 func (c *request) receiveWithinBudget(maxBytes int64, woken bool, tryReceive func(context.Context) (fsm.Result, error)) (fsm.Result, error) {
-	reserved := false
-	if node, ok := c.s.broker.(prober); ok {
-		mustBeFree := int64(math.MaxInt64)
-		if woken {
-			mustBeFree = maxBytes
-		}
-		reserved = c.responseMemory.TryGrow(maxBytes, mustBeFree)
-		if !reserved && !node.ExpectsMessage(c.spool, c.queue) {
-			receive := fsm.Command{Spool: c.spool, Queue: c.queue, ReceiveKey: c.receiveKey, NoFailedState: c.sqs != nil}
-			if r, final, err := node.Probe(c.commandContext(), receive); final {
-				return r, err
-			}
+	mustBeFree := int64(math.MaxInt64)
+	if woken {
+		mustBeFree = maxBytes
+	}
+	reserved := c.responseMemory.TryGrow(maxBytes, mustBeFree)
+	if !reserved && !c.s.broker.ExpectsMessage(c.spool, c.queue) {
+		receive := fsm.Command{Spool: c.spool, Queue: c.queue, ReceiveKey: c.receiveKey, NoFailedState: c.sqs != nil}
+		if r, final, err := c.s.broker.Probe(c.commandContext(), receive); final {
+			return r, err
 		}
 	}
 	if !reserved && !c.responseMemory.Grow(maxBytes, maxBytes, memoryTimeout) {

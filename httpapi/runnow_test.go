@@ -42,11 +42,3 @@ func TestMistakesInAJobThatEndsDelays(t *testing.T) {
 		wantProblem(t, do(s, "PUT", testQueue+"/jobs/now", body), 400, "")
 	}
 }
-
-func TestRunningNowWaitsForTheUpgrade(t *testing.T) {
-	s := newTestServer(t, upgradingBroker{currentBroker{newLocalBrokerAt(fsm.EndedDelays - 1)}})
-	newQueue(t, s, "")
-	wantStatus(t, do(s, "POST", testQueue+"/send", "", headerDelay, "3600"), 201)
-	wantProblem(t, do(s, "POST", spoolURL+"/run-now", "", headerHandle, listedMessages(t, s, testQueue)[0].Handle), 503, "upgrade_pending")
-	wantProblem(t, do(s, "PUT", testQueue+"/jobs/now", `{"action":"recover","state":"delayed"}`), 503, "upgrade_pending")
-}

@@ -41,9 +41,7 @@ func (c *request) scheduleOf(ctx context.Context, s *schedule.Schedule) schedule
 		out.Text, out.Payload = string(out.Payload), nil
 	}
 	now := schedule.TimeOfDayMs(c.s.broker) / 1000
-	if node, ok := c.s.broker.(schedule.DryRunner); ok {
-		out.Reason = s.Blocked(ctx, node, now)
-	}
+	out.Reason = s.Blocked(ctx, c.s.broker, now)
 	if s.Paused {
 		out.State = "paused"
 	} else if out.Reason != "" {

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/apikey"
@@ -128,7 +127,7 @@ func (r *sqsRig) withoutParameters(action *sqs.Action, key string) (status int, 
 
 // TestPeekReadsContentsAndChangesNothing also gives the key a lease that it could not get by itself.
 func TestPeekReadsContentsAndChangesNothing(t *testing.T) {
-	b := currentBroker{newLocalBrokerAt(fsm.LastVersion)}
+	b := newLocalBroker()
 	s := newTestServer(t, b, withKeys(t))
 	as := func(key string, h ...string) []string { return append(h, "Authorization", "Bearer "+key) }
 	wantStatus(t, do(s, "PUT", "/v1/keys/"+idOf("peek-key"), `{"name":"support","scopes":["peek","read"]}`, asAdmin...), 201)
@@ -165,20 +164,6 @@ func TestPeekReadsContentsAndChangesNothing(t *testing.T) {
 	}
 }
 
-func TestOnlyAKeyThatPeeksNeedsItsLogVersion(t *testing.T) {
-	store := apikey.NewStore(newLocalBroker(), nil, nil)
-	for scopes, gated := range map[string]bool{`["read","peek"]`: true, `["send","receive","read","admin"]`: false} {
-		document, err := apikey.ParseRequest(`{"name":"k","scopes":` + scopes + `}`)
-		if err != nil {
-			t.Fatal(err)
-		}
-		command, _, err := store.PutCommand(t.Context(), idOf("k"), &document, time.Now())
-		if err != nil || (command.Needs() >= fsm.PeekScope) != gated {
-			t.Errorf("%s needs version %d: %v", scopes, command.Needs(), err)
-		}
-	}
-}
-
 func TestPeekNeedsAnotherScope(t *testing.T) {
 	if _, err := apikey.ParseRequest(`{"name":"k","scopes":["peek"]}`); err == nil {
 		t.Error("the cluster would store the key")
@@ -189,7 +174,7 @@ func TestPeekNeedsAnotherScope(t *testing.T) {
 }
 
 func TestPeekNeedsBothTheKeyFileAndTheCluster(t *testing.T) {
-	s := newTestServer(t, currentBroker{newLocalBrokerAt(fsm.LastVersion)}, withKeys(t))
+	s := newTestServer(t, newLocalBroker(), withKeys(t))
 	for key, peeks := range map[string]bool{"all-key": true, "read-key": false} {
 		wantStatus(t, do(s, "PUT", "/v1/keys/"+idOf(key), `{"name":"k","scopes":["read","peek"]}`, asAdmin...), 201)
 		if got := do(s, "GET", "/v1/key", "", "Authorization", "Bearer "+key).Body.String(); strings.Contains(got, "peek") != peeks {

@@ -32,7 +32,7 @@ func searchMessages(c *request) *problem {
 	query.Kind = fsm.QueryPayloads
 	query.Text = text
 	query.Scan = true
-	answer, p := c.readOrReadLocally(query)
+	answer, p := c.read(query)
 	if p != nil {
 		return p
 	}

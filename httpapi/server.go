@@ -81,8 +81,7 @@ type Config struct {
 // Server serves the public API. It is an [http.Handler].
 type Server struct {
 	broker                          Broker
-	delivery                        DeliveryBroker
-	leader                          LeaderBroker // nil if responses have no leader header
+	hideLeader                      bool
 	cluster                         Cluster
 	channels                        Channels
 	keys                            *apikey.Store
@@ -130,7 +129,7 @@ var errDraining = errors.New("the server is shutting down")
 func New(config Config) (*Server, error) {
 	s := &Server{
 		broker:          config.Broker,
-		delivery:        deliveryBrokerOf(config.Broker),
+		hideLeader:      config.HideLeader,
 		cluster:         config.Cluster,
 		channels:        config.Channels,
 		keys:            apikey.NewStore(config.Broker, config.Keys, config.SQSKeys),
@@ -153,9 +152,6 @@ func New(config Config) (*Server, error) {
 		return nil, errors.New("API keys are required unless AnyKey is set")
 	case s.maxPayloadBytes < 0 || s.maxPayloadBytes > fsm.MaxPayloadBytes:
 		return nil, fmt.Errorf("the maximum payload size must be from 1 to %d bytes", fsm.MaxPayloadBytes)
-	}
-	if !config.HideLeader {
-		s.leader, _ = s.broker.(LeaderBroker)
 	}
 	if s.maxPayloadBytes == 0 {
 		s.maxPayloadBytes = DefaultMaxPayloadBytes

@@ -123,8 +123,8 @@ func parseBackoff(name, value string, b *fsm.Backoff) error {
 	return err
 }
 
-// encodeSettings returns a queue's settings as a JSON object. A setting that was added after the first
-// release is omitted if it has its zero value.
+// encodeSettings returns a queue's settings as a JSON object. An optional setting, which is one with a
+// Since, is omitted if it has its zero value.
 func encodeSettings(q *fsm.QueueInfo) []byte {
 	b := []byte{'{'}
 	for _, s := range settings {

@@ -197,8 +197,8 @@ func TestSNSValidation(t *testing.T) {
 	}
 }
 
-// Earlier releases ignore the Version parameter, so existing SQS clients may send any value. Their
-// requests must keep working even if the value is the API version of SNS or STS.
+// SQS clients may send any value in the Version parameter. Their requests must work
+// even if the value is the API version of SNS or STS.
 func TestSQSActionsAcceptTheVersionOfAnotherService(t *testing.T) {
 	r := newSQSRig(t)
 	for i, version := range []string{"2010-03-31", "2011-06-15"} {
@@ -269,7 +269,7 @@ func TestSNSKeepsIdentifiersAsTheyWereGiven(t *testing.T) {
 }
 
 func TestSNSSubscriptionsDecideHowCopiesAreStored(t *testing.T) {
-	for _, subscribedAt := range []fsm.Version{fsm.Topics, fsm.SubscriptionOptions} {
+	for _, subscribedAt := range []fsm.Version{fsm.Topics, fsm.LastVersion} {
 		r := newSQSRigAt(t, subscribedAt)
 		r.wantSNS("", "CreateTopic&Name=t.fifo"+snsAttribute("FifoTopic", "true"))
 		r.ok("CreateQueue", `"QueueName":"dead"`)
@@ -277,7 +277,7 @@ func TestSNSSubscriptionsDecideHowCopiesAreStored(t *testing.T) {
 		r.wantSNS("", "Subscribe"+toFIFOTopic+sqsEndpoint+"q")
 		r.wantSNS("", "Subscribe"+toFIFOTopic+sqsEndpoint+"gone"+snsAttribute("RedrivePolicy", toDeadLetters))
 		r.ok("DeleteQueue", `"QueueUrl":"gone"`)
-		r.broker.apply(fsm.AdoptRules(fsm.LastVersion, false))
+		r.upgrade()
 		for _, id := range []string{"1", "2"} {
 			r.wantSNS("", "Publish"+toFIFOTopic+"&Message=x&MessageGroupId=g&MessageDeduplicationId="+id)
 			for _, queue := range []string{"q", "dead"} {
@@ -301,7 +301,7 @@ func TestSNSSubscribingAgainAppliesAnEarlierRedrivePolicy(t *testing.T) {
 	r.ok("CreateQueue", `"QueueName":"dead"`)
 	form := "Subscribe" + toTopic + sqsEndpoint + "q" + snsAttribute("RedrivePolicy", toDeadLetters)
 	r.wantSNS("", form)
-	r.broker.apply(fsm.AdoptRules(fsm.LastVersion, false))
+	r.upgrade()
 	r.wantSNS("", form)
 	r.ok("DeleteQueue", `"QueueUrl":"q"`)
 	r.broker.apply(fsm.Command{Op: fsm.OpSend, Spool: fsm.DefaultSpool, Topic: "t", Payload: "native"})
@@ -395,31 +395,28 @@ func TestSNSListingsHavePagesOfAHundred(t *testing.T) {
 	}
 }
 
-// A MessageGroupId in a send to a standard queue becomes the message's tenant, but only once the whole
-// cluster supports tenants. Earlier releases accept that parameter too, so such a send must succeed at
-// every step of an upgrade.
-func TestSQSGroupBecomesTheTenantOnceTheClusterIsUpgraded(t *testing.T) {
-	r := newSQSRigAt(t, fsm.Tenants-1)
-	r.wantSNS("503 ServiceUnavailable", "CreateTopic&Name=t")
+// A MessageGroupId in a send to a standard queue becomes the message's tenant. A stored message may have it
+// in its protocol data instead.
+func TestSQSGroupBecomesTheTenant(t *testing.T) {
+	r := newSQSRig(t)
+	r.broker.apply(fsm.Command{Op: fsm.OpSend, Spool: fsm.DefaultSpool, Queue: "q", Payload: "x", Envelope: fsm.Envelope{}.WithProtocolData("g\x06stored")})
 	var sent []fsm.Command
 	r.broker.intercept = func(c *fsm.Command) *fsm.Outcome { sent = append(sent, *c); return nil }
-	r.ok("SendMessage", oneMessage+`,"MessageGroupId":"before"`)
-	r.broker.apply(fsm.AdoptRules(fsm.LastVersion, false))
-	r.ok("SendMessage", oneMessage+`,"MessageGroupId":"after"`)
-	if sent[0].Needs() >= fsm.Tenants || sent[1].Envelope.Tenant() != "after" {
-		t.Errorf("the first send needs version %d, and the second has the tenant %q", sent[0].Needs(), sent[1].Envelope.Tenant())
+	r.ok("SendMessage", oneMessage+`,"MessageGroupId":"sent"`)
+	if tenant := sent[0].Envelope.Tenant(); tenant != "sent" {
+		t.Errorf("the send has the tenant %q", tenant)
 	}
 	const receive = `,"MaxNumberOfMessages":10,"AttributeNames":["All"]`
 	var groups []string
 	for _, m := range r.ok("ReceiveMessage", toQueue+receive).Messages {
 		groups = append(groups, m.Attributes["MessageGroupId"])
 	}
-	if !slices.Equal(groups, []string{"before", "after"}) {
+	if !slices.Equal(groups, []string{"stored", "sent"}) {
 		t.Errorf("received the groups %q", groups)
 	}
 
-	sent[1].Queue = "q:fifo"
-	r.broker.apply(sent[1])
+	sent[0].Queue = "q:fifo"
+	r.broker.apply(sent[0])
 	if m := r.ok("ReceiveMessage", `"QueueUrl":"q.fifo"`+receive).Messages[0]; m.Attributes["MessageGroupId"] != m.MessageID {
 		t.Errorf("a FIFO queue reports a tenant as the group %q", m.Attributes["MessageGroupId"])
 	}

@@ -16,19 +16,10 @@ func deleteSpool(c *request) *problem {
 	return c.deleteEmptySpool()
 }
 
-// emptier is an optional extension of [Broker]. Package cluster documents its method.
-type emptier interface {
-	EmptySpool(ctx context.Context, spool string) error
-}
-
 // deleteSuspendedSpool deletes a spool with its contents. The default spool always exists, so it is only emptied.
 func (c *request) deleteSuspendedSpool() *problem {
-	node, ok := c.s.broker.(emptier)
-	switch {
-	case c.query.drain:
+	if c.query.drain {
 		return badRequest("The query parameter mode must be force, because a spool cannot be drained")
-	case !ok:
-		return badRequest("This server cannot delete a spool with its contents")
 	}
 	answer, p := c.read(fsm.Query{Kind: fsm.QuerySpool})
 	if p != nil {
@@ -41,7 +32,7 @@ func (c *request) deleteSuspendedSpool() *problem {
 	if p := c.checkNoChannelDelivers(); p != nil {
 		return p
 	}
-	if err := node.EmptySpool(c.permitted(context.Background()), c.spool); err != nil {
+	if err := c.s.broker.EmptySpool(c.permitted(context.Background()), c.spool); err != nil {
 		return problemOfError(err)
 	}
 	if c.spool == fsm.DefaultSpool {
@@ -66,12 +57,7 @@ func (c *request) deleteEmptySpool() *problem {
 	if p := c.checkNoChannelDelivers(); p != nil {
 		return p
 	}
-	if answer.Rules >= fsm.WholeSpools {
-		_, p = c.do(&fsm.Command{Op: fsm.OpDeleteSpool, Spool: c.spool})
-	} else {
-		p = c.deleteSpoolInSteps()
-	}
-	if p != nil {
+	if _, p := c.do(&fsm.Command{Op: fsm.OpDeleteSpool, Spool: c.spool}); p != nil {
 		return p
 	}
 	c.awaitSpread()
@@ -100,25 +86,4 @@ func (c *request) checkNoChannelDelivers() *problem {
 			return nil
 		}
 	}
-}
-
-// deleteSpoolInSteps deletes a spool without queues in a cluster below log version [fsm.WholeSpools]. It
-// removes the spool from the API keys first. In the other order, a crash between the two steps would leave
-// keys that grant access to the next spool with this name.
-func (c *request) deleteSpoolInSteps() *problem {
-	// This read fails if the spool is suspended, or the leader is too old for topics. The deletion then decides.
-	if topics, _ := c.read(fsm.Query{Kind: fsm.QueryTopics, Limit: 1}); len(topics.Topics) > 0 {
-		return problemSpoolNotEmpty
-	}
-	keysChanged, err := c.s.keys.RemoveSpool(c.commandContext(), c.spool)
-	if err != nil {
-		return problemUnconfirmed
-	}
-	_, p := c.do(&fsm.Command{Op: fsm.OpDeleteSpool, Spool: c.spool})
-	if p != nil && keysChanged {
-		// The error response p may tell the client that nothing was changed, but the spool has already been
-		// removed from the API keys that listed it. Report an unknown outcome instead.
-		return problemUnconfirmed
-	}
-	return p
 }

@@ -154,8 +154,7 @@ func (c *request) runSQS() *problem {
 
 var (
 	errNoSQSAction = wire.UnknownOperation.Errorf("The request names no action. This port serves the Amazon SQS API: use an AWS SDK, or send the parameter Action.")
-	errSQSUpgrade  = wire.ServiceUnavailable.Errorf("The SQS API is unavailable until this node has joined its cluster and all nodes have been upgraded. The request was not applied.")
-	errSNSUpgrade  = wire.ServiceUnavailable.Errorf("The SNS API is unavailable until this node has joined its cluster and all nodes have been upgraded. The request was not applied.")
+	errNotJoined   = wire.ServiceUnavailable.Errorf("The SQS and SNS APIs are unavailable until this node has joined its cluster. The request was not applied.")
 )
 
 // identifySQS sets the operation, and starts its span.
@@ -167,13 +166,10 @@ func (c *request) identifySQS(service wire.Service, name string) {
 }
 
 func (c *request) performSQS() *problem {
-	sqsCall := c.sqs
-	switch sqsCall.Rules = c.s.delivery.Rules(); {
-	case sqsCall.Action.Service == wire.SNS && sqsCall.Rules < fsm.Topics:
-		return problemOfSQS(errSNSUpgrade)
-	case sqsCall.Rules < fsm.DeliveryOptions || !c.loadSealer():
-		return problemOfSQS(errSQSUpgrade)
+	if !c.loadSealer() {
+		return problemOfSQS(errNotJoined)
 	}
+	sqsCall := c.sqs
 	sqsCall.Sealer, sqsCall.Trace = c.sealer, c.senderTrace()
 	sqsCall.Memory = (*answerMemory)(c)
 	err := c.s.sqs.adapter.Run(c.commandContext(), sqsCall)
@@ -216,7 +212,7 @@ func (c *request) receiveSQS(planned *sqs.PlannedReceive) *problem {
 	maxBytes := max(c.s.maxPayloadBytes, min(int64(command.Count)*c.s.maxPayloadBytes, c.s.maxDeliveredBytes))
 	return c.receiveWith(maxBytes, func(ctx context.Context) (fsm.Result, error) {
 		command.WaitedMs = c.waitedMs
-		return c.s.delivery.ReceiveWith(ctx, *command)
+		return c.s.broker.ReceiveWith(ctx, *command)
 	}, func(r *fsm.Result) error {
 		for i := range r.Deliveries {
 			c.linkTo(r.Deliveries[i].Trace)

@@ -255,8 +255,8 @@ func TestSQSShortensTheRetentionOnAFullNode(t *testing.T) {
 	}
 }
 
-func TestSQSIsUnavailableUntilTheClusterIsUpgraded(t *testing.T) {
-	r := &sqsRig{t: t, Server: newTestServer(t, currentBroker{newLocalBrokerAt(fsm.DeliveryOptions - 1)}, func(c *Config) { c.SQS = &SQSConfig{} })}
+func TestSQSIsUnavailableUntilTheNodeHasJoined(t *testing.T) {
+	r := &sqsRig{t: t, Server: newTestServer(t, &fakeBroker{noSecret: true}, func(c *Config) { c.SQS = &SQSConfig{} })}
 	for _, action := range sqs.Actions {
 		r.want("ServiceUnavailable", r.request(action.Name, oneMessage))
 	}
@@ -364,9 +364,7 @@ func TestSQSLongPolls(t *testing.T) {
 func TestSQSLongPollOutwaitsARateLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, asked, allowedAt := newSQSRig(t), 0, time.Now().Add(3*time.Second)
-		// In a cluster that has not yet adopted version [fsm.RateLimitedWaits] of the state machine's rules, a
-		// rate-limited long poll simply sleeps until the next delivery is allowed.
-		r.broker.rules = fsm.RateLimitedWaits - 1
+		r.broker.limitedUntil = allowedAt
 		r.ok("SendMessage", oneMessage)
 		r.broker.intercept = func(*fsm.Command) *fsm.Outcome {
 			if asked++; time.Now().Before(allowedAt) {

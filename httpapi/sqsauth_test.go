@@ -67,7 +67,7 @@ func TestSQSCredentialsFollowTheirSources(t *testing.T) {
 }
 
 // forgetfulBroker simulates a node that lags behind, and has not applied any stored API key yet.
-type forgetfulBroker struct{ currentBroker }
+type forgetfulBroker struct{ *localBroker }
 
 func (forgetfulBroker) Documents(fsm.DocumentKind) ([]fsm.DocumentInfo, <-chan struct{}) {
 	return nil, nil
@@ -75,7 +75,7 @@ func (forgetfulBroker) Documents(fsm.DocumentKind) ([]fsm.DocumentInfo, <-chan s
 
 func TestSQSCredentialsOfANewKeyWorkAtALaggingNode(t *testing.T) {
 	r := newSQSRig(t, withKeys(t), withMasters(new(SQSKeys)))
-	lagging := &sqsRig{t: t, Server: newTestServer(t, forgetfulBroker{r.broker.currentBroker}, withKeys(t), withMasters(new(SQSKeys)), func(c *Config) { c.SQS = &SQSConfig{} })}
+	lagging := &sqsRig{t: t, Server: newTestServer(t, forgetfulBroker{r.broker.localBroker}, withKeys(t), withMasters(new(SQSKeys)), func(c *Config) { c.SQS = &SQSConfig{} })}
 	path := "/v1/keys/" + idOf("srk_new")
 	wantStatus(t, do(r.Server, "PUT", path, `{"name":"new","scopes":["send"]}`, asAdmin...), 201)
 	pair := r.credentials("srk_new")

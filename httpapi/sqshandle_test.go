@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/receipt"
 )
 
 // handles sends and receives n messages.
@@ -17,23 +17,19 @@ func (r *sqsRig) handles(n int) (handles []string) {
 	return handles
 }
 
-func TestReceiptHandlesChangeTheirFormOnlyOnceEveryNodeAcceptsIt(t *testing.T) {
-	r := newSQSRigAt(t, fsm.ReceiptHandles-1)
-	released := r.handles(90)
-	sealer, _ := r.broker.Sealer()
-	for _, handle := range released {
-		if _, err := sealer.Open(fsm.Lease, handle); err != nil {
-			t.Fatalf("a node of an earlier release would reject %q", handle)
-		}
+func TestBothAPIsAcceptReceiptHandlesAndLeaseTokens(t *testing.T) {
+	r := newSQSRig(t)
+	var tokens []string
+	for _, handle := range r.handles(90) {
+		tokens = append(tokens, receipt.Token(handle))
 	}
-	r.upgrade()
-	current := r.handles(90)
-	for _, handle := range current {
+	handles := r.handles(90)
+	for _, handle := range handles {
 		if !regexp.MustCompile(`^[0-9a-f]{32,76}$`).MatchString(handle) {
 			t.Errorf("the handle is %q", handle)
 		}
 	}
-	for i, handle := range append(released, current...) {
+	for i, handle := range append(tokens, handles...) {
 		switch i % 3 {
 		case 0:
 			r.ok("DeleteMessage", toQueue+`,"ReceiptHandle":"`+handle+`"`)

@@ -83,8 +83,6 @@ func (r *sqsRig) lead() {
 	}
 }
 
-func (r *sqsRig) upgrade() { r.broker.apply(fsm.AdoptRules(fsm.LastVersion, false)) }
-
 // TestSQSReachesEveryMessage runs random SQS actions. The cluster starts at the older log version
 // [fsm.DeliveryOptions], and upgrades to the latest at a random step. The queue attributes must always
 // count every message, and each message must keep its MessageId. At the end, SQS requests alone must be
@@ -127,7 +125,7 @@ func (w *sqsWalk) holds(queue string) uint64 { return w.stored(strings.Replace(q
 func (w *sqsWalk) see(body, id string) {
 	if was, ok := w.ids[body]; ok && was != id {
 		w.t.Errorf("the MessageId of %s changed from %s to %s", body, was, id)
-	} else if w.broker.Rules() >= fsm.StableIDs {
+	} else if !w.broker.beforeUpgrade {
 		w.ids[body] = id
 	}
 }
@@ -201,7 +199,7 @@ func (w *sqsWalk) drain() {
 	}
 }
 
-func TestSQSReceivesWhatAnEarlierVersionStranded(t *testing.T) {
+func TestSQSReceivesAFailedMessageThatAStoredLogStranded(t *testing.T) {
 	r := newSQSRigAt(t, fsm.DeliveryOptions)
 	r.create("dead.fifo")
 	r.ok("SetQueueAttributes", urlOf("q.fifo")+","+policyTo(arnOf("dead.fifo"), 1))
@@ -284,9 +282,10 @@ func TestSQSMessageIDsSurviveTheUpgradeAndEveryMove(t *testing.T) {
 	}
 }
 
-func TestSQSIdentifiesASendDuringTheAdoption(t *testing.T) {
+func TestSQSIdentifiesASendAtANodeThatStillReplays(t *testing.T) {
 	r := newSQSRigAt(t, fsm.DeliveryOptions)
-	r.broker.intercept = func(*fsm.Command) *fsm.Outcome { r.upgrade(); return nil }
+	r.broker.lagging = r.broker.machine.Image()
+	r.upgrade()
 	id := r.ok("SendMessage", oneMessage).MessageID
 	m := r.receiveOne("q", 5)
 	if m.MessageID != id || strings.HasPrefix(id, "00000000") || r.located(strings.ToUpper(id)) != "q pending" {

@@ -15,13 +15,12 @@ import (
 
 // sqsBroker is a real state machine whose outcomes and local state a test can replace.
 type sqsBroker struct {
-	currentBroker
+	*localBroker
 	intercept func(*fsm.Command) *fsm.Outcome // if it returns an outcome, the command is not applied
 	lagging   *fsm.Image                      // if set, the stale state that local reads see
-	rules     fsm.Version                     // if set, overrides the cluster's log version
-}
 
-func (b *sqsBroker) Rules() fsm.Version { return cmp.Or(b.rules, b.currentBroker.Rules()) }
+	beforeUpgrade bool // whether the test is still writing the data of an earlier log version
+}
 
 func (b *sqsBroker) Do(_ context.Context, c *fsm.Command) (fsm.Result, error) {
 	if b.intercept != nil {
@@ -29,7 +28,31 @@ func (b *sqsBroker) Do(_ context.Context, c *fsm.Command) (fsm.Result, error) {
 			return o.Result, o.Err
 		}
 	}
+	if b.beforeUpgrade {
+		return b.applyBeforeUpgrade(*c), nil
+	}
 	return b.apply(*c), nil
+}
+
+// applyBeforeUpgrade applies a command as a stored log of version [fsm.DeliveryOptions] or [fsm.Topics] has it.
+// Deliveries get the ids that clients saw at that time.
+func (b *sqsBroker) applyBeforeUpgrade(c fsm.Command) fsm.Result {
+	c.NoFailedState, c.Scope, c.AnyQueue = false, nil, false
+	c.AddressHash, c.WaitedMs, c.MayAbandon = 0, 0, false
+	if c.Op == fsm.OpSubscribe {
+		c.Subscription.DeadLetterQueue, c.Subscription.Unordered = "", false
+		var metadata map[string]string
+		_ = json.Unmarshal([]byte(c.Metadata.Text), &metadata)
+		delete(metadata, "Endpoint")
+		text, _ := json.Marshal(metadata)
+		c.Metadata.Text = string(text)
+	}
+	r := b.apply(c)
+	for i := range r.Deliveries {
+		d := &r.Deliveries[i]
+		d.StableID = cmp.Or(d.StableID, fsm.EarlierID(d.ID, d.Origin))
+	}
+	return r
 }
 
 func (b *sqsBroker) DoAll(ctx context.Context, cs []fsm.Command) []fsm.Outcome {
@@ -64,15 +87,21 @@ func newSQSRig(t testing.TB, change ...func(*Config)) *sqsRig {
 	return newSQSRigAt(t, fsm.LastVersion, change...)
 }
 
+// newSQSRigAt returns a rig that stores the data of log version v until [sqsRig.upgrade] is called.
 func newSQSRigAt(t testing.TB, v fsm.Version, change ...func(*Config)) *sqsRig {
 	t.Helper()
-	b := &sqsBroker{currentBroker: currentBroker{newLocalBrokerAt(v)}}
+	b := &sqsBroker{localBroker: newLocalBrokerAt(v), beforeUpgrade: v < fsm.LastVersion}
 	r := &sqsRig{t: t, broker: b}
 	change = append(change, func(c *Config) { r.keyFile = c.Keys })
 	r.Server = newTestServer(t, b, append([]func(*Config){func(c *Config) { c.SQS = &SQSConfig{} }}, change...)...)
 	r.ok("CreateQueue", `"QueueName":"q"`)
 	r.ok("CreateQueue", `"QueueName":"q.fifo","Attributes":{"FifoQueue":"true"}`)
 	return r
+}
+
+func (r *sqsRig) upgrade() {
+	r.broker.beforeUpgrade = false
+	r.broker.apply(fsm.AdoptRules(fsm.LastVersion, false))
 }
 
 // sqsRequest returns a request whose body is the JSON object with the given members. The request has a

@@ -253,9 +253,9 @@ func TestPublishBatch(t *testing.T) {
 }
 
 // In a binary batch response, flags announce the optional fields that precede a message's payload. Clients
-// of earlier releases ignore flags that they do not know, so they would read the topic and tenant fields
+// ignore flags that they do not know, so they could read the topic and tenant fields
 // as part of the payload. The server must omit those fields unless the Accept header has "routing=1".
-func TestReleasedClientsGetNoRoutingFields(t *testing.T) {
+func TestRoutingFieldsAreSentOnlyOnRequest(t *testing.T) {
 	s := newTopicServer(t)
 	wantStatus(t, do(s, "POST", testTopic+"/publish", "lamps", headerTenant, "acme"), 201)
 	w := do(s, "POST", batchReceiveURL+"?max=1", "", "Accept", batch.BinaryType+";traceparent=1;metadata=1")

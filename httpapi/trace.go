@@ -21,7 +21,7 @@ import (
 const headerTraceparent = "Traceparent"
 
 // headerMessageTraceparent overrides headerTraceparent as the context to store, because HTTP instrumentation
-// and proxies replace that header. Its name lacks the API's prefix, so that earlier releases ignore it.
+// and proxies replace that header.
 const headerMessageTraceparent = "Message-Traceparent"
 
 // senderTrace returns the trace context to store with the messages that the request sends. It

@@ -47,8 +47,7 @@ var (
 )
 
 // preferWaiting is the value of the Prefer header (RFC 7240) with which a receive asks to wait for a rate
-// limit instead of getting 429. The API uses Prefer because earlier releases ignore it. They would reject
-// an unknown query parameter, or an unknown header that begins with "Spooler-".
+// limit instead of getting 429.
 const preferWaiting = "wait-for-rate-limit"
 
 // waitsAfter reports whether a long poll should keep waiting after it got the result r, provided that it
@@ -69,7 +68,7 @@ func (c *request) prefers(name string) bool {
 }
 
 // wait turns a receive that found no message into a long poll.
-func (c *request) wait(until time.Time, retryAfterMs int64, tryReceive func(woken bool) (fsm.Result, error), deliver func(*fsm.Result) error) *problem {
+func (c *request) wait(until time.Time, tryReceive func(woken bool) (fsm.Result, error), deliver func(*fsm.Result) error) *problem {
 	w := &waiter{c: c, tryReceive: tryReceive, deliver: deliver, until: until, lifetime: c.r.Context(), conn: plain.Of(c.r), woken: make(chan struct{}, 1)}
 	if w.conn != nil {
 		w.lifetime, w.parkTimer = c.s.draining, time.After(c.s.parkAfter)
@@ -82,7 +81,7 @@ func (c *request) wait(until time.Time, retryAfterMs int64, tryReceive func(woke
 	if !c.s.anyKey {
 		c.stopWatching = c.s.keys.Watch(c.digest, c.key, w.wake)
 	}
-	w.await(retryAfterMs)
+	w.await()
 	return w.run(w.sleep)
 }
 
@@ -117,7 +116,7 @@ func (w *waiter) run(sleep func() error) *problem {
 		switch {
 		case !time.Now().Before(w.until):
 		case err == nil && w.c.waitsAfter(&result):
-			w.await(result.RetryAfterMs)
+			w.await()
 			continue
 		case errors.Is(err, fsm.ErrNotApplied) && w.c.withdrawn == nil:
 			w.nextAt, w.leave = time.Now().Add(retryPause), func() {}
@@ -148,16 +147,11 @@ func (w *waiter) sleepRevocably(sleep func() error) error {
 // Interrupt implements [budget.Client].
 func (w *waiter) Interrupt() { w.wake() }
 
-// await registers the waiter with the [Broker], so that it is woken when a message is available. There is
-// one exception. Until the cluster has upgraded to log version [fsm.RateLimitedWaits], the leader may run
-// an earlier release, which would wake a rate-limited waiter at once. Such a waiter is therefore not
-// registered, and sleeps until the rate limit allows the next delivery.
-func (w *waiter) await(retryAfterMs int64) {
+// await registers the waiter with the [Broker], so that it is woken when a message is available.
+func (w *waiter) await() {
 	w.nextAt = w.until
-	if c := w.c; retryAfterMs > 0 && c.s.delivery.Rules() < fsm.RateLimitedWaits {
-		w.nextAt, w.leave = time.Now().Add(min(time.Duration(retryAfterMs)*time.Millisecond, time.Until(w.until))), func() {}
-	} else if c.hasReceiveKey() {
-		w.leave = c.s.delivery.AwaitKey(c.spool, c.queue, c.receiveKey, w.wake)
+	if c := w.c; c.hasReceiveKey() {
+		w.leave = c.s.broker.AwaitKey(c.spool, c.queue, c.receiveKey, w.wake)
 	} else {
 		w.leave = c.s.broker.Await(c.spool, c.queue, w.wake)
 	}

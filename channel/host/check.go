@@ -13,8 +13,7 @@ import (
 
 // Check is called before a channel's configuration is stored. It returns a [*channel.ConfigError] if the
 // configuration contains a literal secret, or would stop a channel that works. A channel that is new or broken may
-// still lack what it depends on. It returns a [*fsm.BehindError] if a member may be unable to read the configuration,
-// and the error of a read if there is no leader.
+// still lack what it depends on. It returns the error of a read if there is no leader.
 func (h *Host) Check(name string, config *channel.Config) error {
 	if err := h.checkWrittenSecret(name, config); err != nil {
 		return err
@@ -23,9 +22,6 @@ func (h *Host) Check(name string, config *channel.Config) error {
 		return err
 	}
 	x := h.table.Load().channels[name]
-	if err := h.checkRelease(config, x); err != nil {
-		return err
-	}
 	if !h.works(x) {
 		return nil
 	}
@@ -71,40 +67,6 @@ func (h *Host) refreshForChange() error {
 
 func wouldStop(name string, obstacle *channel.ConfigError) error {
 	return &channel.ConfigError{Path: obstacle.Path, What: fmt.Sprintf("would stop the working channel %s, because %s", name, obstacle.What)}
-}
-
-// checkRelease names the members that are not known to run the release that a configuration needs. A channel that
-// already needs it can always be changed, so that a member that is down cannot keep a leaked secret in use.
-func (h *Host) checkRelease(config *channel.Config, x *hosted) error {
-	needed, had := config.NeedsRelease(), ""
-	if x != nil && x.config != nil {
-		had = x.config.NeedsRelease()
-	}
-	node, hasPeers := h.config.Node.(replica)
-	if !hasPeers || !isEarlier(had, needed) {
-		return nil
-	}
-	var behind []string
-	for name, version := range node.PeerVersions() {
-		if isEarlier(version, needed) {
-			behind = append(behind, name)
-		}
-	}
-	if len(behind) == 0 {
-		return nil
-	}
-	slices.Sort(behind)
-	return &fsm.BehindError{Nodes: behind}
-}
-
-// isEarlier compares two releases. Any text other than a version such as 1.2.3 counts as 0.0.0.
-func isEarlier(a, b string) bool {
-	numbers := func(version string) []int {
-		n := make([]int, 3)
-		_, _ = fmt.Sscanf(version, "%d.%d.%d", &n[0], &n[1], &n[2])
-		return n
-	}
-	return slices.Compare(numbers(a), numbers(b)) < 0
 }
 
 // works reports whether this node knows of nothing that stops a channel's deliveries.

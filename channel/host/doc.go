@@ -8,6 +8,4 @@
 //     affects no other channel. It loads automatically once the cause is gone.
 //   - A change to one channel interrupts no delivery or ingress of another.
 //   - A store is closed only after the last delivery that uses it.
-//
-// This package is a part of the server. It stays compatible, but applications should use package client.
 package host

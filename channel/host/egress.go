@@ -174,13 +174,13 @@ func (t *stepTransport) check(address string) error {
 }
 
 // lenient reports whether the node only logs a warning when a channel violates a security rule, instead of
-// rejecting the configuration or request. A node is lenient in development, and in a cluster that was
-// created by the first release, which did not have these rules.
+// rejecting the configuration or request. A node is lenient in development, and in a cluster whose
+// stored channels may predate these rules ([Node.Upgraded]).
 func (c *Config) lenient() bool { return c.Open || c.Node.Upgraded() }
 
 // checkWrittenSecret rejects a configuration that contains a
-// secret itself, instead of a reference to an environment variable. It only logs a warning in development,
-// and in a cluster that was created by the first release, which did not have this rule.
+// secret itself, instead of a reference to an environment variable. It only logs a warning if the node
+// is lenient.
 func (h *Host) checkWrittenSecret(name string, config *channel.Config) error {
 	err := config.WrittenSecret()
 	if err == nil {

@@ -137,13 +137,10 @@ func (r *recorder) dropUnused() {
 }
 
 func (r *recorder) write(c fsm.Command) {
-	node := r.h.config.Node
-	// A channel's list of key stores (its [storeHistory]) cannot be written until the cluster has upgraded to
-	// log version fsm.KeyStores. That upgrade does not make the host reload its channels, so set r.failed,
-	// which makes [Host.load] schedule a retry.
-	if r.failed = r.failed || node.Rules() < fsm.KeyStores; r.failed {
+	if r.failed {
 		return
 	}
+	node := r.h.config.Node
 	ctx, cancel := context.WithTimeout(context.Background(), recordTimeout)
 	defer cancel()
 	c.Kind = fsm.KeyStoresDocument

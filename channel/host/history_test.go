@@ -171,14 +171,17 @@ func TestAFailingPreviousStoreBlocksDenyUntilItsConnectorIsDeleted(t *testing.T)
 	})
 }
 
-func TestKeysSurviveTheFirstChangeOfStoreAfterAnUpgrade(t *testing.T) {
+// A stored channel may have no list of its key stores, and the first attempt to record one may fail.
+func TestKeysSurviveAChangeOfStoreAfterALateRecord(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &rig{T: t, node: newNodeAt(t, false, fsm.KeyStores-1), steps: twoEnqueues}
-		r.startHost(r.node, newFakeRedis().open)
+		r := &rig{T: t, node: newNode(t, false), steps: twoEnqueues}
+		n := &forgetfulNode{node: r.node}
+		n.failing.Store(true)
+		r.startHost(n, newFakeRedis().open)
 		r.connector("redis://h:1")
 		r.useStore("deny", "store")
 		r.expect("k", "")
-		r.node.do(fsm.AdoptRules(fsm.KeyStores, false)) // Upgrading to this log version changes no stored configuration, so the host does not reload the channel.
+		n.failing.Store(false) // No stored configuration changes, so only a retry records the store.
 		time.Sleep(10 * time.Second)
 		r.useStore("deny", "")
 		r.expect("k", channel.KindDuplicate)

@@ -24,8 +24,9 @@ const laterTimeout = 2 * time.Second
 // Node is the part of a cluster member that channels need.
 type Node interface {
 	channel.Proposer
+	permit.Confirmer
 	DoAll(ctx context.Context, cs []fsm.Command) []fsm.Outcome
-	Rules() fsm.Version // returns the log version that the cluster has adopted
+	AppliedIndex() uint64 // returns the index of the last log entry in this node's own state
 	Read(ctx context.Context, q fsm.Query) (fsm.Answer, error)
 	// Documents returns this node's copy of the documents (replicated configurations) of one kind. The
 	// returned Go channel is closed when the documents or the cluster's members change.
@@ -33,8 +34,8 @@ type Node interface {
 	// Alone reports whether the cluster has no other member.
 	Alone() bool
 	ClusterID() string
-	// Upgraded reports whether the cluster was bootstrapped by spoolraft's first release. Such a cluster still
-	// allows some configurations that newer clusters reject.
+	// Upgraded reports whether the cluster was bootstrapped without a log version; see
+	// [fsm.Machine.Upgraded]. Such a cluster allows some configurations that others reject.
 	Upgraded() bool
 }
 
@@ -110,13 +111,10 @@ func Start(config Config) *Host {
 	h.replicated = &connection{store: channel.NewReplicatedStore(config.Node)}
 	h.inMemory = &connection{store: h.memory}
 	h.env = channel.Env{
-		Now: time.Now, NewOwner: newOwner, HTTP: stepClient(&h.config), Append: channel.Append(config.Node), DoAll: config.Node.DoAll, Rules: h.rules,
+		Now: time.Now, NewOwner: newOwner, HTTP: stepClient(&h.config), Append: channel.Append(config.Node), DoAll: config.Node.DoAll,
 		Channel: h.called, Observe: h.observe, Tracer: config.Tracer, Memory: h.memory, Replicated: h.replicated.store,
 		Later: func(run func(context.Context)) { h.later.Go(func() { run(h.laterCtx) }) },
-		Read:  config.Node.Read, Refresh: h.refresh,
-	}
-	if node, ok := config.Node.(permit.Confirmer); ok {
-		h.env.Confirm = node.ConfirmPermit
+		Read:  config.Node.Read, Refresh: h.refresh, Confirm: config.Node.ConfirmPermit,
 	}
 	h.table.Store(&table{replaced: make(chan struct{})})
 	h.ctx, h.cancel = context.WithCancel(context.Background())

@@ -33,13 +33,11 @@ type node struct {
 	changed chan struct{}
 }
 
-func newNode(t *testing.T, alone bool) *node { return newNodeAt(t, alone, fsm.LastVersion) }
-
-func newNodeAt(t *testing.T, alone bool, rules fsm.Version) *node {
+func newNode(t *testing.T, alone bool) *node {
 	n := &node{t: t, m: fsm.New(), changed: make(chan struct{})}
 	n.alone.Store(alone)
 	n.do(fsm.Command{Op: fsm.OpInit, ClusterID: "c"})
-	n.do(fsm.AdoptRules(rules, false))
+	n.do(fsm.AdoptRules(fsm.LastVersion, false))
 	n.do(fsm.Command{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: "q"})
 	return n
 }
@@ -83,11 +81,13 @@ func (n *node) Documents(kind fsm.DocumentKind) ([]fsm.DocumentInfo, <-chan stru
 	return n.m.Image().Read(fsm.Query{Kind: fsm.QueryDocuments, Document: kind, Limit: fsm.MaxDocuments}).Documents, n.changed
 }
 
-func (n *node) Rules() fsm.Version {
+func (n *node) AppliedIndex() uint64 {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.m.Rules()
+	return n.m.AppliedIndex()
 }
+
+func (n *node) ConfirmPermit(context.Context) error { return nil }
 
 func (n *node) Alone() bool       { return n.alone.Load() }
 func (n *node) ClusterID() string { return "c" }

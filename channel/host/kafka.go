@@ -13,7 +13,7 @@ import (
 // consumer uses them to store its read positions in the Raft log and to notice a lost quorum.
 func (h *Host) withCluster(in channel.Intake, ch *channel.Channel) channel.Intake {
 	node := h.config.Node
-	in.Mark, in.ClusterID, in.Rules = ch.Read, node.ClusterID, h.rules
+	in.Mark, in.ClusterID = ch.Read, node.ClusterID
 	in.Quorum = func(ctx context.Context) error {
 		_, err := node.Read(ctx, fsm.Query{Kind: fsm.QueryDocument, Document: fsm.ChannelDocument, Name: in.Channel})
 		return err

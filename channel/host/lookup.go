@@ -10,11 +10,6 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// switchGrace is how long a channel with the deny policy delays deliveries after it has switched to another
-// store, in a cluster below log version [fsm.FencedClaims]. There, nothing stops a claim that is already on
-// its way to the old store. The delay lets this node's lookup in the old store find that claim.
-const switchGrace = 500 * time.Millisecond
-
 var unclaimed = channel.Decision{Verdict: channel.Claimed}
 
 // previousStore is a store in which a channel used to keep its deduplication keys. The channel still looks
@@ -83,9 +78,6 @@ func (h *Host) otherStores(x *hosted) (others channel.OtherStores) {
 	if x.config.Deduplication.Deny {
 		others.Confirmed = x.confirmed.Load
 		others.Cluster = func(ctx context.Context, c channel.Claim) (channel.Decision, error) {
-			if err := h.awaitLateClaims(ctx, x); err != nil {
-				return unclaimed, err
-			}
 			return h.lookUpInCluster(ctx, x, c)
 		}
 	}
@@ -97,27 +89,9 @@ func (h *Host) otherStores(x *hosted) (others channel.OtherStores) {
 	return others
 }
 
-// awaitLateClaims waits until [switchGrace] has passed, if it applies to the channel.
-func (h *Host) awaitLateClaims(ctx context.Context, x *hosted) error {
-	wait := time.Until(x.since.Add(switchGrace))
-	justSwitched := wait > 0 && len(x.previous) > 0
-	if !justSwitched || h.rules() >= fsm.FencedClaims {
-		return nil
-	}
-	select {
-	case <-time.After(wait):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
 // lookUpInCluster looks up a key in the replicated store, by a read at the leader. Under the deny policy, it
 // also rejects the delivery unless this node uses the store that the cluster has recorded for the channel.
 func (h *Host) lookUpInCluster(ctx context.Context, x *hosted, c channel.Claim) (channel.Decision, error) {
-	if h.rules() < fsm.KeyStores {
-		return unclaimed, nil
-	}
 	a, err := h.config.Node.Read(ctx, fsm.Query{Kind: fsm.QueryClaim, Name: c.Channel, Key: c.Key})
 	switch {
 	case err != nil:
@@ -126,7 +100,7 @@ func (h *Host) lookUpInCluster(ctx context.Context, x *hosted, c channel.Claim) 
 		return unclaimed, channel.NotFound()
 	case x.config.Deduplication.Deny && len(a.Documents) > 0 && !x.usesStoreOf(parseHistory(a.Documents[0].Document)):
 		return unclaimed, storeChanged()
-	case len(a.Documents) > 0 && h.rules() >= fsm.FencedClaims:
+	case len(a.Documents) > 0:
 		x.confirmed.Store(a.Documents[0].Version)
 	}
 	switch {

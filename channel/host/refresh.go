@@ -23,14 +23,6 @@ const (
 // emptyQuery costs nothing, and its answer has the applied index.
 var emptyQuery = fsm.Query{Kind: fsm.QueryDocument, Document: fsm.ChannelDocument}
 
-// replica is an optional extension of [Node], for a node whose state can be behind the leader's. Package
-// cluster documents its methods.
-type replica interface {
-	AppliedIndex() uint64
-	AdoptedRules() fsm.Version
-	PeerVersions() map[string]string
-}
-
 // documents holds what the channels are loaded from.
 type documents struct {
 	histories, channels, connectors []fsm.DocumentInfo
@@ -84,16 +76,7 @@ func (h *Host) newest() documents {
 }
 
 func (h *Host) hasApplied(index uint64) bool {
-	node, mayLag := h.config.Node.(replica)
-	return !mayLag || node.AppliedIndex() >= index
-}
-
-// rules returns the log version that the cluster has adopted, even if this node has yet to replay the adoption.
-func (h *Host) rules() fsm.Version {
-	if node, mayLag := h.config.Node.(replica); mayLag {
-		return node.AdoptedRules()
-	}
-	return h.config.Node.Rules()
+	return h.config.Node.AppliedIndex() >= index
 }
 
 // refresh waits until the loaded channels include every change that was acknowledged before the call. Without
@@ -182,7 +165,7 @@ func (h *Host) borrow(ctx context.Context) {
 	var last fsm.Answer
 	var err error
 	borrowed := readDocuments(func(kind fsm.DocumentKind) []fsm.DocumentInfo {
-		if unknownKind := kind == fsm.KeyStoresDocument && h.rules() < fsm.KeyStores; unknownKind || err != nil {
+		if err != nil {
 			return nil
 		}
 		last, err = h.config.Node.Read(ctx, fsm.Query{Kind: fsm.QueryDocuments, Document: kind, Limit: fsm.MaxDocuments})

@@ -45,25 +45,3 @@ func TestANodeThatIsCutOffRejectsWithoutWaiting(t *testing.T) {
 		}
 	})
 }
-
-// newcomer is a node that has not applied the adoption of any log version yet.
-type newcomer struct{ *node }
-
-func (newcomer) Rules() fsm.Version              { return 0 }
-func (newcomer) AppliedIndex() uint64            { return 0 }
-func (newcomer) PeerVersions() map[string]string { return nil }
-func (n newcomer) AdoptedRules() fsm.Version     { return n.node.Rules() }
-
-func TestANewNodeReadsKafkaWithTheClustersLogVersion(t *testing.T) {
-	n, versions := newNode(t, false), make(chan fsm.Version, 1)
-	n.do(fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.ChannelDocument, Name: "in",
-		Payload: `{"steps": [{"enqueue": {"queue": "q"}}], "ingress": {"kafka": {"brokers": ["b:1"], "topic": "t", "group": "g"}}}`})
-	h := host.Start(host.Config{Node: newcomer{n}, Logger: slog.New(slog.DiscardHandler), Kafka: func(_ *channel.KafkaIngress, in channel.Intake) (channel.Ingress, error) {
-		versions <- in.Rules()
-		return &topic{in, make(chan struct{})}, nil
-	}})
-	defer h.Close(t.Context())
-	if got := <-versions; got != fsm.LastVersion {
-		t.Errorf("the Kafka consumer was given the log version %d", got)
-	}
-}

@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/spoolraft/spoolraft/channel"
 	"github.com/spoolraft/spoolraft/fsm"
@@ -97,49 +96,6 @@ func TestDenyRunsAKeyOnceIfItsClaimStallsDuringAChangeOfStore(t *testing.T) {
 			})
 		})
 	}
-}
-
-// Below log version [fsm.FencedClaims], nothing refuses a late claim, so the repeat has to wait for it.
-func TestDenySeesALateClaimInTheOldStoreDuringAnUpgrade(t *testing.T) {
-	const lateBy = 100 * time.Millisecond
-	t.Run("from a node that does not confirm its store", func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) {
-			r, store := &rig{T: t, node: newNodeAt(t, false, fsm.FencedClaims-1), steps: twoEnqueues}, newFakeRedis()
-			r.startHost(r.node, store.open)
-			r.connector("redis://h:1")
-			r.useStore("deny", "store")
-			r.useStore("deny", "")
-			time.AfterFunc(lateBy, func() {
-				late := channel.Claim{Channel: "in", Key: fsm.FingerprintOf("k"), Owner: fsm.Owner{1}}
-				if _, err := store.Claim(t.Context(), late, channel.Terms{Window: time.Hour, Lapse: time.Minute}); err != nil {
-					t.Error(err)
-				}
-			})
-			r.expect("k", channel.KindInFlight)
-		})
-	})
-	t.Run("in one command with its enqueue", func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) {
-			first := &stall{resume: make(chan struct{})}
-			r := &rig{T: t, node: newNodeAt(t, false, fsm.FencedClaims-1), steps: oneEnqueue}
-			r.startHost(stallingNode{r.node, first}, newFakeRedis().open)
-			r.connector("redis://h:1")
-			r.useStore("deny", "")
-			stalled := make(chan error)
-			go func() {
-				_, err := r.host.Deliver(t.Context(), "in", &channel.Delivery{Header: http.Header{"Idempotency-Key": {"k"}}})
-				stalled <- err
-			}()
-			synctest.Wait()
-
-			r.useStore("deny", "store")
-			time.AfterFunc(lateBy, func() { close(first.resume) })
-			r.expect("k", channel.KindDuplicate)
-			if err, got := <-stalled, r.enqueued(); err != nil || got != 1 {
-				t.Errorf("the stalled delivery gives %v, and the queue has %d messages", err, got)
-			}
-		})
-	})
 }
 
 // forgetfulNode is a node that cannot record a change of store while its failing field is set.

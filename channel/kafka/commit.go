@@ -9,8 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/spoolraft/spoolraft/fsm"
 )
 
 // commitEvery is the interval between commits. It limits how many records are delivered again
@@ -38,7 +36,7 @@ const (
 	thisCluster                // the commit has this cluster's tag
 	otherCluster               // the commit's metadata names another spoolraft cluster
 	someCluster                // the commit's metadata is plainTag: a spoolraft cluster made it, but it does not say which
-	outsider                   // the commit is by an operator, another program, or an earlier release that stored no position in the Raft log
+	outsider                   // the commit has no spoolraft metadata, like that of an operator or another program
 )
 
 // commit is a consumer group's committed position in a partition.
@@ -89,10 +87,9 @@ func (s *session) commitFor(ctx context.Context, log *partitionLog) (commit, err
 		return c, err
 	}
 	stored, _ := all.Lookup(log.at.topic, log.at.partition)
-	// The commits of releases up to 0.7.0 name no Kafka cluster. If such a commit of ours was made in this one,
-	// its topic has a mark here.
+	// If a commit of ours names no Kafka cluster but was made in this one, its topic has a mark here.
 	if c.tag.kafka == "" && c.tag.cluster == s.tag(s.cluster, log.topicID).cluster {
-		earlier, err := s.takeMark(ctx, s.cluster, s.config.Group, &partitionLog{at: log.at, topicID: c.tag.topicID}, fsm.ChannelOptions)
+		earlier, err := s.takeMark(ctx, s.cluster, s.config.Group, &partitionLog{at: log.at, topicID: c.tag.topicID})
 		if err != nil {
 			return c, err
 		}
@@ -153,7 +150,6 @@ func (s *session) commit(ctx context.Context, selected func(*partition) bool) er
 		return ctx.Err()
 	}
 	defer s.committing.give()
-	plain := s.in.Read != nil && s.in.Rules() < fsm.ChannelOptions
 	sent, tags := map[*partition]position{}, map[place]string{}
 	offsets := map[string]map[int32]position{}
 	s.mu.Lock()
@@ -164,12 +160,10 @@ func (s *session) commit(ctx context.Context, selected func(*partition) bool) er
 		if offsets[at.topic] == nil {
 			offsets[at.topic] = map[int32]position{}
 		}
-		if tags[at] = plainTag; !plain {
-			t := s.tag(s.cluster, s.topicIDs[at.topic])
-			releasedCleanly := p.leaving && p.run == nil && !p.interrupted
-			t.open = p.atLeastOnce && !releasedCleanly
-			tags[at] = t.String()
-		}
+		t := s.tag(s.cluster, s.topicIDs[at.topic])
+		releasedCleanly := p.leaving && p.run == nil && !p.interrupted
+		t.open = p.atLeastOnce && !releasedCleanly
+		tags[at] = t.String()
 		sent[p], offsets[at.topic][at.partition] = p.position, p.position
 	}
 	s.mu.Unlock()

@@ -22,6 +22,4 @@
 //     claim of an earlier attempt.
 //   - A node gives up a partition only when it is no longer processing any of its records.
 //   - A node that cannot reach a quorum soon leaves its partitions to the other nodes.
-//
-// This package is a part of the server. It stays compatible, but applications should use package client.
 package kafka

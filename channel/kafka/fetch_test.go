@@ -28,7 +28,7 @@ func TestANewLeaderIsFollowedWithoutLocatingThePartition(t *testing.T) {
 		}
 		return n
 	}
-	q.adopt().produce(0, "a")
+	q.produce(0, "a")
 	q.consume()
 	q.awaitStored("a")
 	before := takeovers()
@@ -44,7 +44,7 @@ func TestANewLeaderIsFollowedWithoutLocatingThePartition(t *testing.T) {
 func TestAnUnansweredFetchRefreshesTheMembersMetadata(t *testing.T) {
 	t.Parallel()
 	q, brokers := fakeQueue(t, 1)
-	q.adopt().produce(0, "a")
+	q.produce(0, "a")
 	i := q.consume()
 	q.awaitStored("a")
 	// This member consumes nothing, so it has no other reason to ask for metadata.

@@ -1,16 +1,11 @@
 package kafka
 
-import (
-	"errors"
-
-	"github.com/spoolraft/spoolraft/fsm"
-)
+import "errors"
 
 // These are the reasons why a channel is not exactly-once.
 var (
 	errNotOneEntry = errors.New("its steps are not a single enqueue or publish, or its keys are not in the cluster's own store")
 	errNoTopicIDs  = errors.New("the brokers report no topic IDs, which need Kafka 2.8 or later")
-	errNoMarks     = errors.New("the cluster stores no Kafka positions until all of its nodes are upgraded")
 )
 
 // whyAtLeastOnce returns why steps can run twice for a record, or nil if the channel is exactly-once.
@@ -20,8 +15,6 @@ func (i *ingress) whyAtLeastOnce() error {
 		return errNotOneEntry
 	case i.lacksTopicIDs.Load():
 		return errNoTopicIDs
-	case i.in.Rules() < fsm.Marks:
-		return errNoMarks
 	}
 	return nil
 }

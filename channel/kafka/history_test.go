@@ -39,7 +39,7 @@ func TestATruncationIsNoticedBeforeAnyRecordWasRead(t *testing.T) {
 		},
 		"reset":        func(b *lossyBroker) { b.commit(4); locate(b) },
 		"out of range": func(b *lossyBroker) { b.must(b.broker.DeleteRecords(b.topic, 0, 4)); locate(b) },
-		"stored by the previous release": func(b *lossyBroker) {
+		"stored without an epoch": func(b *lossyBroker) {
 			i, id := b.consume(withoutQuorum), b.broker.TopicInfo(b.topic).TopicID
 			m, err := i.describe(b.Context(), b.topic)
 			b.must(err)
@@ -52,7 +52,7 @@ func TestATruncationIsNoticedBeforeAnyRecordWasRead(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			b := newLossyBroker(t)
-			b.adopt().produce(0, "a")
+			b.produce(0, "a")
 			b.flush()
 			b.produce(0, "b", "c", "d")
 			arrive(b)
@@ -83,7 +83,7 @@ func TestAPositionGetsTheEpochOfTheRecordBeforeIt(t *testing.T) {
 func TestAPartitionWaitsForAResetAfterKafkaWasRolledBack(t *testing.T) {
 	t.Parallel()
 	q, _ := fakeQueue(t, 1)
-	q.adopt().produce(0, "a")
+	q.produce(0, "a")
 	i := q.consume()
 	q.awaitCommitted(0, 1)
 	s := i.session.Load()
@@ -116,7 +116,7 @@ func TestTheBacklogOfADeletedTopicIsCounted(t *testing.T) {
 		t.Run(fmt.Sprint("backlog=", backlog), func(t *testing.T) {
 			t.Parallel()
 			q, _ := fakeQueue(t, 1)
-			release := q.adopt().hold(true, 1)
+			release := q.hold(true, 1)
 			q.produce(0, "a", "b")
 			i := q.consume()
 			q.awaitStored("a")

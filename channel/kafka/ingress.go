@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/spoolraft/spoolraft/channel"
-	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/internal/sleep"
 	"github.com/spoolraft/spoolraft/internal/throttle"
 )
@@ -70,7 +69,7 @@ func Within(budget Budget) channel.StartKafka {
 }
 
 func start(config *channel.KafkaIngress, in channel.Intake, m *memory, t timers) (*ingress, error) {
-	i := &ingress{config: config, in: withDefaults(in), memory: m, timers: t, turns: newTurns(in.Concurrency), updates: &updates{seed: maphash.MakeSeed()}}
+	i := &ingress{config: config, in: in, memory: m, timers: t, turns: newTurns(in.Concurrency), updates: &updates{seed: maphash.MakeSeed()}}
 	i.beginning, i.begun = newTurns(1), map[string]bool{}
 	i.status.leftovers, i.status.stats = map[partitionID]leftover{}, channel.KafkaStatus{Lag: -1, TopicLag: -1}
 	secured, err := security(config, in)
@@ -154,25 +153,4 @@ func (i *ingress) identify() (metadata, bool) {
 			return m, false
 		}
 	}
-}
-
-// withDefaults fills in defaults for the optional functions of in, through which an ingress delivers
-// records to a channel.
-func withDefaults(in channel.Intake) channel.Intake {
-	if in.Mark == nil {
-		in.Mark = in.Read
-	}
-	if in.ClusterID == nil {
-		in.ClusterID = func() string { return "" }
-	}
-	if in.Rules == nil {
-		in.Rules = func() fsm.Version { return fsm.Marks }
-	}
-	if in.Quorum == nil {
-		in.Quorum = func(context.Context) error { return nil }
-	}
-	if in.Unconsumed == nil {
-		in.Unconsumed = func(context.Context) (int64, error) { return 0, nil }
-	}
-	return in
 }

@@ -57,11 +57,12 @@ func logTo(text *strings.Builder) func(*channel.Intake) {
 	return func(in *channel.Intake) { in.Logger = slog.New(slog.NewTextHandler(text, nil)) }
 }
 
-// eachTagForm runs a test with commit metadata as it is written today, and as 0.7.0 wrote it.
+// eachTagForm runs a test with commit metadata that has all of its words, and with one that names only the
+// spoolraft cluster and the topic.
 func eachTagForm(t *testing.T, test func(t *testing.T, form func(metadata string) string)) {
 	t.Parallel()
-	t.Run("current", func(t *testing.T) { test(t, strings.Clone) })
-	t.Run("0.7.0", func(t *testing.T) {
+	t.Run("full", func(t *testing.T) { test(t, strings.Clone) })
+	t.Run("short", func(t *testing.T) {
 		test(t, func(metadata string) string {
 			words := strings.Fields(metadata)
 			return strings.Join(slices.Delete(words, 2, len(words)-1), " ")
@@ -69,8 +70,8 @@ func eachTagForm(t *testing.T, test func(t *testing.T, form func(metadata string
 	})
 }
 
-func TestEarlierReleasesFindTheClusterAndTheTopicInATag(t *testing.T) {
-	i, id := &ingress{in: withDefaults(channel.Intake{})}, kadm.TopicID{7}
+func TestATagBeginsWithTheClusterAndEndsWithTheTopic(t *testing.T) {
+	i, id := &ingress{in: channel.Intake{ClusterID: func() string { return "c" }}}, kadm.TopicID{7}
 	text := i.tag("kafka", id).String()
 	if !strings.HasPrefix(text, fmt.Sprintf("spoolraft:2 %x ", i.clusterTag())) || !strings.HasSuffix(text, fmt.Sprintf(" %x", id[:])) {
 		t.Error(text)
@@ -81,7 +82,7 @@ func TestAMoveContinuesAtTheMirroredOffset(t *testing.T) {
 	eachTagForm(t, func(t *testing.T, form func(string) string) {
 		for _, newest := range []bool{false, true} {
 			q, _ := fakeQueue(t, 1, kfake.ClusterID("old"))
-			q.adopt().produce(0, "a", "b", "c")
+			q.produce(0, "a", "b", "c")
 			q.readUntil("a b c")
 			metadata := form(q.metadata())
 			next := newTopic(t, 1, newFake(t, kfake.ClusterID("new"), kfake.SeedTopics(1, q.topic)).ListenAddrs())
@@ -107,14 +108,14 @@ func TestEachJumpIsReportedWithItsOffsets(t *testing.T) {
 		"a reset forward":  {func(q *queue) { q.commit(3) }, "a b d", []jump{skipped(2, 3, causeReset)}},
 		"another group":    {func(q *queue) { q.config.Group += "-2" }, "a b a b c d", []jump{uncertain(0, causeNewSource)}},
 		"another channel": {func(q *queue) {
-			newQueue(q.world).adopt().readUntil("c d", func(in *channel.Intake) { in.Channel = "other" })
+			newQueue(q.world).readUntil("c d", func(in *channel.Intake) { in.Channel = "other" })
 		}, "a b", []jump{skipped(2, 4, causeOtherChannel)}},
 	} {
 		for _, steps := range []bool{false, true} {
 			t.Run(fmt.Sprint(name, "/steps=", steps), func(t *testing.T) {
 				t.Parallel()
 				q, _ := fakeQueue(t, 1)
-				q.adopt().steps = steps
+				q.steps = steps
 				q.produce(0, "a", "b")
 				q.expectJumps(q.readUntil("a b"))
 				q.produce(0, "c", "d")
@@ -134,7 +135,7 @@ func TestEachJumpIsReportedWithItsOffsets(t *testing.T) {
 func TestNewestReportsWhatItSkips(t *testing.T) {
 	t.Parallel()
 	q, _ := fakeQueue(t, 1)
-	q.adopt().config.Newest = true
+	q.config.Newest = true
 	q.produce(0, "a", "b")
 	q.expectJumps(q.readUntil(""), skipped(0, 2, causeNewest))
 }
@@ -143,7 +144,7 @@ func TestACrashIsReportedOnlyIfStepsCanRunAgain(t *testing.T) {
 	t.Parallel()
 	for steps, want := range map[bool][]jump{false: nil, true: {uncertain(0, causeInterrupted)}} {
 		q, _ := fakeQueue(t, 1)
-		q.adopt().steps = steps
+		q.steps = steps
 		first := q.consume()
 		q.awaitLocated(first)
 		q.kill(first)
@@ -153,7 +154,7 @@ func TestACrashIsReportedOnlyIfStepsCanRunAgain(t *testing.T) {
 }
 
 func TestAnotherProgramInTheGroupIsReported(t *testing.T) {
-	q := newQueue(newWorld(t, 1)).adopt()
+	q := newQueue(newWorld(t, 1))
 	q.produce(0, "a")
 	program, err := kgo.NewClient(kgo.SeedBrokers(q.config.Brokers...), kgo.ConsumerGroup(q.config.Group), kgo.ConsumeTopics(q.topic))
 	q.must(err)
@@ -171,7 +172,7 @@ func TestAnotherProgramInTheGroupIsReported(t *testing.T) {
 func TestAFallbackToAtLeastOnceIsReported(t *testing.T) {
 	t.Parallel()
 	for versions, want := range map[*kversion.Versions]string{kversion.V2_7_0(): errNoTopicIDs.Error(), kversion.V2_8_0(): ""} {
-		q := newQueue(newTopic(t, 1, newFake(t, kfake.MaxVersions(versions)).ListenAddrs())).adopt()
+		q := newQueue(newTopic(t, 1, newFake(t, kfake.MaxVersions(versions)).ListenAddrs()))
 		q.produce(0, "a")
 		var logged strings.Builder
 		i := q.consume(logTo(&logged))

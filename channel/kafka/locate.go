@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/spoolraft/spoolraft/channel"
-	"github.com/spoolraft/spoolraft/fsm"
 )
 
 // errRecreated means that a topic was deleted and created again. The session must then end, because a
@@ -58,7 +57,7 @@ func (s *session) tryLocate(ctx context.Context, p *partition) error {
 	if err := s.commit(ctx, only); err != nil {
 		return err
 	}
-	if p.mark, err = s.takeMark(ctx, s.cluster, s.config.Group, log, fsm.ChannelOptions); err != nil {
+	if p.mark, err = s.takeMark(ctx, s.cluster, s.config.Group, log); err != nil {
 		return err
 	}
 	// Fetch the group's committed offsets from Kafka only after takeMark has made this node the only writer of
@@ -119,7 +118,7 @@ func (s *session) choose(ctx context.Context, log *partitionLog, c commit, m *ma
 			s.in.Logger.Warn(unverifiedCommit, "topic", log.at.topic, "partition", log.at.partition, "offset", c.Offset, "stored_offset", marked.Offset)
 		}
 		// Check whether Kafka has truncated its log below the committed offset, even if the stored position is
-		// further ahead. The check needs a Kafka leader epoch, and a position that an earlier release stored has
+		// further ahead. The check needs a Kafka leader epoch, and a stored position may have
 		// none. In that case, only the committed offset can reveal the truncation.
 		to, err := s.keepInHistory(ctx, log, c.position)
 		markIsBetter := marked.Offset > c.Offset || marked.Offset == c.Offset && c.Epoch == noEpoch

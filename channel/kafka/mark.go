@@ -3,7 +3,6 @@ package kafka
 import (
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -24,20 +23,9 @@ func sourceOf(cluster, group string, id kadm.TopicID, partition int32) string {
 }
 
 // take makes this node the only writer of a named counter in the replicated state, such as a
-// partition's offset. A new counter is 0. The result is nil if the cluster does not support such
-// counters yet.
+// partition's offset. A new counter is 0.
 func (i *ingress) take(ctx context.Context, source string) (*channel.Reading, error) {
-	if i.in.Mark == nil {
-		return nil, nil
-	}
-	reading, err := i.in.Mark(ctx, fsm.FingerprintOf(source))
-	if _, behind := errors.AsType[*fsm.BehindError](err); behind {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	return reading, nil
+	return i.in.Mark(ctx, fsm.FingerprintOf(source))
 }
 
 // set stores value in r, a counter in the replicated state (see [ingress.take]), unless the counter has
@@ -59,19 +47,14 @@ type mark struct {
 	origin *channel.Reading
 	// self is the number that identifies this spoolraft cluster in the upper bits of the origin field.
 	self int64
-	// epochs says whether Kafka's leader epoch is stored with the offset. It is false while the cluster may
-	// have nodes of an older release, which move the offset without updating the epoch. The stale epoch would
-	// then make the Kafka partition look truncated.
-	epochs bool
 }
 
 const epochBits = 1<<32 - 1
 
 // takeMark makes this node the only writer of a partition's mark, which is its read position as stored in
 // the Raft log. The partition's previous reader can then no longer change the mark. takeMark returns nil
-// if the partition cannot have a mark. The mark includes Kafka's leader epoch once the cluster has
-// upgraded to the log version epochsSince.
-func (i *ingress) takeMark(ctx context.Context, cluster, group string, log *partitionLog, epochsSince fsm.Version) (*mark, error) {
+// if the partition cannot have a mark.
+func (i *ingress) takeMark(ctx context.Context, cluster, group string, log *partitionLog) (*mark, error) {
 	if log.topicID == noTopicID {
 		return nil, nil
 	}
@@ -82,20 +65,16 @@ func (i *ingress) takeMark(ctx context.Context, cluster, group string, log *part
 	// later epoch than the epoch that this node reads.
 	source := sourceOf(cluster, group, log.topicID, log.at.partition)
 	origin, err := i.take(ctx, "origin of "+source)
-	if origin == nil {
+	if err != nil {
 		return nil, err
 	}
 	offset, err := i.take(ctx, source)
-	if offset == nil {
+	if err != nil {
 		return nil, err
 	}
 	return &mark{
 		offset: offset, origin: origin,
 		self: int64(binary.BigEndian.Uint32(i.clusterTag())>>1|1) << 32,
-		// Kafka leader epochs may be stored once the cluster has upgraded to the log version epochsSince. Rules
-		// returns the log version, but this node may not have applied the upgrade yet. An epoch that is already in
-		// the stored read position also proves the upgrade, because no node stores one before it.
-		epochs: i.in.Rules() >= epochsSince || origin.Next()&epochBits != 0,
 	}, nil
 }
 
@@ -126,9 +105,6 @@ func (m *mark) adopt(ctx context.Context) error {
 // enter stores a Kafka leader epoch as part of the partition's read position in the Raft log. Call it
 // before moving the stored offset past records of that epoch.
 func (m *mark) enter(ctx context.Context, epoch int32) error {
-	if !m.epochs {
-		return nil
-	}
 	return set(ctx, m.origin, m.owner()|(int64(max(epoch, noEpoch))+1))
 }
 

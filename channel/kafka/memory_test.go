@@ -102,7 +102,7 @@ func TestStuckPartitionsLeaveMemoryForOtherChannels(t *testing.T) {
 			}
 			var begun atomic.Int32
 			q := newQueue(w)
-			q.noRetry = true
+			q.steps, q.noRetry = true, true
 			q.consume(func(in *channel.Intake) {
 				in.Deliver = func(ctx context.Context, _ *channel.Delivery) ([]byte, error) {
 					if begun.Add(1); c.hangs {
@@ -112,7 +112,7 @@ func TestStuckPartitionsLeaveMemoryForOtherChannels(t *testing.T) {
 				}
 			})
 			await.Until(w, "a delivery from each partition", func() bool { return begun.Load() == partitions })
-			other := newQueue(newTopic(t, 1, w.config.Brokers)).adopt()
+			other := newQueue(newTopic(t, 1, w.config.Brokers))
 			other.memory = w.memory
 			other.produce(0, "a")
 			other.consume()
@@ -136,7 +136,7 @@ func TestStepsThatHangOnLargeRecordsLeaveMemoryForOtherChannels(t *testing.T) {
 		return nil, nil
 	})
 	await.Until(w, "records in most of the pool", func() bool { return w.memory.records.used.Load() > w.memory.records.size()/4*3 })
-	other := newQueue(newTopic(t, 1, w.config.Brokers)).adopt()
+	other := newQueue(newTopic(t, 1, w.config.Brokers))
 	other.memory = w.memory
 	other.produce(0, "a")
 	other.consume()
@@ -160,7 +160,7 @@ func TestADroppedRecordKeepsItsAttempts(t *testing.T) {
 }
 
 func TestIngestPausesWhileMemoryIsCriticalAndResumesWithoutHeadroom(t *testing.T) {
-	q, budget := newQueue(newWorld(t, 1)).adopt(), &smallBudget{}
+	q, budget := newQueue(newWorld(t, 1)), &smallBudget{}
 	q.memory = newMemory(budget)
 	budget.usedUp.Store(true)
 	budget.critical.Store(true)
@@ -182,7 +182,7 @@ func TestWithoutHeadroomABacklogWaitsOnlyForItsConsumers(t *testing.T) {
 	for name, steps := range map[string]bool{"exactly once": false, "at least once": true} {
 		for _, relief := range []string{"headroom", "consumers"} {
 			t.Run(name+"/"+relief, func(t *testing.T) {
-				q, budget := newQueue(newWorld(t, 1)).adopt(), &smallBudget{}
+				q, budget := newQueue(newWorld(t, 1)), &smallBudget{}
 				budget.usedUp.Store(true)
 				q.memory, q.steps = newMemory(budget), steps
 				batch := q.batcher(kgo.ZstdCompression())
@@ -236,7 +236,7 @@ func TestAnOversizedBatchIsReportedAndKept(t *testing.T) {
 			t.Run(fmt.Sprint(name, "/", records), func(t *testing.T) {
 				t.Parallel()
 				q, _ := fakeQueue(t, 2)
-				q.adopt().memory = newMemory(&smallBudget{})
+				q.memory = newMemory(&smallBudget{})
 				q.produce(0, "before")
 				q.batcher(codec)(0, records, valueBytes)
 				small := q.consume()
@@ -256,7 +256,7 @@ func TestAnOversizedBatchIsReportedAndKept(t *testing.T) {
 }
 
 func TestAnAbortedTransactionLargerThanThePoolIsPassed(t *testing.T) {
-	q := newQueue(newWorld(t, 1)).adopt()
+	q := newQueue(newWorld(t, 1))
 	q.memory = newMemory(&smallBudget{})
 	producer, err := kgo.NewClient(kgo.SeedBrokers(q.config.Brokers...), kgo.TransactionalID(q.topic), kgo.TransactionTimeout(waitTimeout), kgo.UnknownTopicRetries(-1))
 	q.must(err)
@@ -296,7 +296,7 @@ func TestSeveralChannelsWithHangingStepsLeaveMemoryForOthers(t *testing.T) {
 				await.Until(w, "a delivery", begun.Load)
 			}
 			for _, steps := range []bool{false, true} {
-				other := newQueue(newTopic(t, 1, brokers)).adopt()
+				other := newQueue(newTopic(t, 1, brokers))
 				other.memory, other.steps = shared, steps
 				other.produce(0, "a")
 				other.consume()

@@ -69,7 +69,7 @@ func TestPermissions(t *testing.T) {
 	// the queue's own and another one. The second result gives access to the other topic.
 	limited := func(t *testing.T) (*queue, *world) {
 		t.Parallel()
-		q := newQueue(newTopic(t, 1, []string{b.Plain})).adopt()
+		q := newQueue(newTopic(t, 1, []string{b.Plain}))
 		other := *q.world
 		other.topic += "-other"
 		other.create(other.topic, 1, nil)

@@ -143,7 +143,7 @@ func (w *world) metadata() string {
 func TestARecreatedTopicIsReadFromItsBeginning(t *testing.T) {
 	eachKind(t, func(t *testing.T, steps, backlog bool) {
 		q, _ := fakeQueue(t, 1)
-		q.adopt().steps = steps
+		q.steps = steps
 		release := q.hold(backlog, 2)
 		q.produce(0, "a", "b", "c", "d")
 		q.consume()
@@ -162,7 +162,7 @@ func TestARecreatedTopicIsReadFromItsBeginning(t *testing.T) {
 func TestACommitForAnEarlierTopicIsIgnored(t *testing.T) {
 	eachTagForm(t, func(t *testing.T, form func(string) string) {
 		q, _ := fakeQueue(t, 1)
-		q.adopt().config.Newest = true
+		q.config.Newest = true
 		first := q.consume()
 		q.awaitLocated(first)
 		first.Stop(t.Context())
@@ -222,7 +222,7 @@ func (b *lossyBroker) crash(newEpoch bool, keys ...string) {
 func TestRecordsThatReplaceATruncatedTailAreRead(t *testing.T) {
 	eachKind(t, func(t *testing.T, steps, backlog bool) {
 		b := newLossyBroker(t)
-		b.adopt().steps = steps
+		b.steps = steps
 		release := b.hold(backlog, 2)
 		b.produce(0, "a")
 		b.flush()
@@ -249,7 +249,7 @@ func TestRecordsThatReplaceATruncatedTailAreRead(t *testing.T) {
 func TestARestoredMarkIsCheckedAgainstTheLogsHistory(t *testing.T) {
 	t.Parallel()
 	b := newLossyBroker(t)
-	b.adopt().produce(0, "a")
+	b.produce(0, "a")
 	b.flush()
 	b.produce(0, "b", "c", "d")
 	old := b.consume()
@@ -267,7 +267,7 @@ func TestARestoredMarkIsCheckedAgainstTheLogsHistory(t *testing.T) {
 func TestALogThatShrinksWithoutANewEpochIsReadAgain(t *testing.T) {
 	t.Parallel()
 	b := newLossyBroker(t)
-	b.adopt().produce(0, "a")
+	b.produce(0, "a")
 	b.flush()
 	b.produce(0, "b", "c", "d")
 	i := b.consume()
@@ -280,7 +280,7 @@ func TestALogThatShrinksWithoutANewEpochIsReadAgain(t *testing.T) {
 func TestARestoredClusterContinuesAtItsBackup(t *testing.T) {
 	eachKind(t, func(t *testing.T, steps, backlog bool) {
 		q, _ := fakeQueue(t, 1)
-		q.adopt().steps = steps
+		q.steps = steps
 		release := q.hold(backlog, 2)
 		q.produce(0, "a", "b")
 		old := q.consume()
@@ -300,7 +300,7 @@ func TestARestoredClusterContinuesAtItsBackup(t *testing.T) {
 func TestAfterARestoreOnlyALaterResetSkipsRecords(t *testing.T) {
 	t.Parallel()
 	q, _ := fakeQueue(t, 1)
-	q.adopt().produce(0, "a")
+	q.produce(0, "a")
 	old := q.consume()
 	q.awaitCommitted(0, 1)
 	old.Stop(t.Context())
@@ -319,14 +319,11 @@ func TestAfterARestoreOnlyALaterResetSkipsRecords(t *testing.T) {
 	restored.awaitStored("a b c d")
 }
 
-// During an upgrade, this release must accept the Kafka commits of spoolraft's previous release, and must
-// write the same commit metadata. The previous release recognizes only its own metadata. If it found a
-// commit with other metadata, it would store some records a second time.
-func TestCommitsOfThePreviousReleaseWorkInBothDirections(t *testing.T) {
+// A stored commit may have metadata that names no cluster. Taking it for a reset would store records twice.
+func TestACommitWithPlainMetadataIsTheChannelsOwn(t *testing.T) {
 	t.Parallel()
-	const released = "spoolraft: the cluster's log has the position"
+	const plain = "spoolraft: the cluster's log has the position"
 	q, broker := fakeQueue(t, 1)
-	q.do(fsm.AdoptRules(fsm.Marks, false))
 	q.produce(0, "stored", "stored", "a")
 	m, err := q.admin.Metadata(t.Context(), q.topic)
 	if err != nil {
@@ -335,27 +332,23 @@ func TestCommitsOfThePreviousReleaseWorkInBothDirections(t *testing.T) {
 	take := fsm.Command{Op: fsm.OpMoveMark, Name: "in", Source: fsm.FingerprintOf(fmt.Sprintf("%q %q %x 0", m.Cluster, q.config.Group, broker.TopicInfo(q.topic).TopicID))}
 	take.Generation, take.Offset = q.do(take).Version, 2
 	q.do(take)
-	q.commitWith(released, 1) // The offset committed to Kafka (1) is behind the read position in the Raft log (2), as after a crash.
+	q.commitWith(plain, 1) // The offset committed to Kafka (1) is behind the read position in the Raft log (2), as after a crash.
 	first := q.consume()
 	q.awaitCommitted(0, 3)
 	first.Stop(t.Context())
-	if got := q.metadata(); got != released {
-		t.Errorf("the metadata is %q before the upgrade is complete", got)
-	}
 	q.produce(0, "dead letter", "b")
-	q.commitWith(released, 4) // The committed offset is ahead of the cluster's stored position.
+	q.commitWith(plain, 4) // The committed offset is ahead of the cluster's stored position.
 	q.consume()
 	q.awaitStored("a b")
-	q.adopt()
 	await.Until(q, "a commit that names its topic", func() bool { return strings.HasPrefix(q.metadata(), tagPrefix) })
 	q.produce(0, "c")
 	q.awaitStored("a b c")
 }
 
-func TestACommitBeyondAMarkOfThePreviousReleaseIsLogged(t *testing.T) {
+func TestACommitBeyondAMarkWithoutAnOwnerIsLogged(t *testing.T) {
 	t.Parallel()
 	q, broker := fakeQueue(t, 1)
-	q.adopt().produce(0, "stored", "skipped", "a")
+	q.produce(0, "stored", "skipped", "a")
 	m, err := q.admin.Metadata(t.Context(), q.topic)
 	if err != nil {
 		t.Fatal(err)
@@ -376,7 +369,7 @@ func TestACommitBeyondAMarkOfThePreviousReleaseIsLogged(t *testing.T) {
 func TestRecordsDeletedBehindABacklogAreCountedOnce(t *testing.T) {
 	t.Parallel()
 	q, broker := fakeQueue(t, 1)
-	release := q.adopt().hold(true, 1)
+	release := q.hold(true, 1)
 	q.produce(0, "a", "b")
 	i := q.consume()
 	q.awaitStored("a")
@@ -396,7 +389,7 @@ func TestANodeWithoutQuorumLeavesItsPartitionsAndReturns(t *testing.T) {
 	t.Parallel()
 	q, _ := fakeQueue(t, 2)
 	var isolated atomic.Bool
-	q.adopt().consume()
+	q.consume()
 	i := q.consume(func(in *channel.Intake) {
 		deliver := in.DeliverAll
 		in.DeliverAll = func(ctx context.Context, r *channel.Reading, ds []*channel.Delivery) []error {
@@ -433,7 +426,7 @@ func TestANodeWithoutQuorumLeavesItsPartitionsAndReturns(t *testing.T) {
 func TestAnAddedTopicBeginsAtItsEnd(t *testing.T) {
 	t.Parallel()
 	q, _ := fakeQueue(t, 1)
-	q.adopt().config.Newest = true
+	q.config.Newest = true
 	q.consume()
 	await.Until(q, "a member", func() bool { return q.members() == 1 })
 	added := *q.world
@@ -450,7 +443,7 @@ func TestAnAddedTopicBeginsAtItsEnd(t *testing.T) {
 func TestNewestDoesNotApplyToATopicRecreatedWhileNoNodeRan(t *testing.T) {
 	t.Parallel()
 	q, _ := fakeQueue(t, 1)
-	q.adopt().config.Newest = true
+	q.config.Newest = true
 	q.produce(0, "old")
 	first := q.consume()
 	q.awaitCommitted(0, 1)

@@ -41,6 +41,7 @@ func newQueue(w *world) *queue {
 	q := &queue{world: w, m: fsm.New(), calls: map[fsm.Fingerprint]int{}, cluster: "c"}
 	for _, c := range []fsm.Command{
 		{Op: fsm.OpInit, ClusterID: "c"},
+		fsm.AdoptRules(fsm.LastVersion, false),
 		{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: "q"},
 		{Op: fsm.OpPutDocument, Kind: fsm.ChannelDocument, Name: "in"},
 	} {
@@ -54,16 +55,6 @@ func (q *queue) do(c fsm.Command) fsm.Result {
 	defer q.mu.Unlock()
 	q.commands = append(q.commands, c)
 	return q.m.Apply(q.m.AppliedIndex()+1, fsm.Batch{NowMs: time.Now().UnixMilli(), Commands: []fsm.Command{c}})[0]
-}
-
-// adopt upgrades the cluster to the latest log version, which can store Kafka read positions in the Raft
-// log.
-func (q *queue) adopt() *queue { q.do(fsm.AdoptRules(fsm.LastVersion, false)); return q }
-
-func (q *queue) rules() fsm.Version {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return q.m.Rules()
 }
 
 func (q *queue) Do(ctx context.Context, c *fsm.Command) (fsm.Result, error) {
@@ -105,24 +96,32 @@ func (q *queue) DoAll(ctx context.Context, cs []fsm.Command) []fsm.Outcome {
 	return outcomes
 }
 
-// consume starts a Kafka ingress with a channel that enqueues to q. In these tests, that stands for one
-// node.
-func (q *queue) consume(changes ...func(*channel.Intake)) *ingress {
+// intake connects a Kafka ingress to a channel that enqueues to q.
+func (q *queue) intake() channel.Intake {
 	q.Helper()
 	config, err := channel.Parse([]byte(`{"forward_headers": ["Trace"], "steps": [{"enqueue": {"queue": "q"}}]}`))
 	if err != nil {
 		q.Fatal(err)
 	}
-	ch := channel.New("in", config, nil, &channel.Env{Now: time.Now, Append: channel.Append(q), DoAll: q.DoAll, Rules: q.rules})
-	all := func(ctx context.Context, r *channel.Reading, ds []*channel.Delivery) []error {
-		return r.Deliver(ctx, ds)
+	ch := channel.New("in", config, nil, &channel.Env{Now: time.Now, Append: channel.Append(q), DoAll: q.DoAll})
+	return channel.Intake{
+		Channel: "in", Logger: slog.New(slog.DiscardHandler), Deliver: ch.Deliver, Mark: ch.Read,
+		ClusterID:  func() string { return q.cluster },
+		Quorum:     func(context.Context) error { return nil },
+		Unconsumed: func(context.Context) (int64, error) { return 0, nil },
 	}
-	in := channel.Intake{
-		Channel: "in", Logger: slog.New(slog.DiscardHandler), Deliver: ch.Deliver,
-		Mark: ch.Read, Rules: q.rules, ClusterID: func() string { return q.cluster },
-	}
+}
+
+// consume starts a Kafka ingress with a channel that enqueues to q. In these tests, that stands for one
+// node.
+func (q *queue) consume(changes ...func(*channel.Intake)) *ingress {
+	q.Helper()
+	in := q.intake()
 	if !q.steps {
-		in.Read, in.DeliverAll = ch.Read, all
+		in.Read = in.Mark
+		in.DeliverAll = func(ctx context.Context, r *channel.Reading, ds []*channel.Delivery) []error {
+			return r.Deliver(ctx, ds)
+		}
 	}
 	for _, change := range changes {
 		change(&in)
@@ -176,7 +175,7 @@ func (q *queue) awaitStored(want string) {
 func TestEachRecordIsStoredOnceAndInItsOrder(t *testing.T) {
 	t.Parallel()
 	b := kafkatest.Start(t)
-	q := newQueue(newTopic(t, 4, []string{b.Plain})).adopt()
+	q := newQueue(newTopic(t, 4, []string{b.Plain}))
 	q.flaky.Store(true)
 	produced := make([][]string, 4)
 	more := func(what string, done func() bool) {
@@ -229,7 +228,7 @@ func (q *queue) commit(offset int64) {
 }
 
 func TestAGroupResetRereadsRecordsOnce(t *testing.T) {
-	q := newQueue(newWorld(t, 1)).adopt()
+	q := newQueue(newWorld(t, 1))
 	q.produce(0, "a", "b", "c", "d")
 	first := q.consume()
 	q.awaitCommitted(0, 4)
@@ -246,7 +245,7 @@ func TestAGroupResetRereadsRecordsOnce(t *testing.T) {
 func TestAnExpiredGroupContinuesAtItsMark(t *testing.T) {
 	for start, newest := range map[string]bool{"oldest": false, "newest": true} {
 		t.Run(start, func(t *testing.T) {
-			q := newQueue(newWorld(t, 1)).adopt()
+			q := newQueue(newWorld(t, 1))
 			q.produce(0, "a", "b")
 			first := q.consume()
 			q.awaitCommitted(0, 2)
@@ -266,7 +265,7 @@ func TestAnExpiredGroupContinuesAtItsMark(t *testing.T) {
 }
 
 func TestARecreatedTopicIsStoredFromItsBeginning(t *testing.T) {
-	q := newQueue(newWorld(t, 1)).adopt()
+	q := newQueue(newWorld(t, 1))
 	q.produce(0, "a", "b")
 	q.consume()
 	q.awaitCommitted(0, 2)
@@ -275,23 +274,10 @@ func TestARecreatedTopicIsStoredFromItsBeginning(t *testing.T) {
 	q.awaitStored("a b c")
 }
 
-// Until the cluster can store read positions in its Raft log, records are delivered one by one. Reading
-// must continue without a gap or a repeat after the upgrade.
-func TestAnUpgradedClusterContinues(t *testing.T) {
-	q := newQueue(newWorld(t, 1))
-	q.produce(0, "a", "b")
-	q.consume()
-	q.awaitStored("a b")
-	q.adopt()
-	q.produce(0, "c", "d")
-	q.awaitStored("a b c d")
-	q.awaitCommitted(0, 4)
-}
-
 // A node that has lost its partition without noticing must not store any more of its records, because
 // another node now reads them.
 func TestANodeThatLostItsPartitionUnnoticedStoresNothing(t *testing.T) {
-	q := newQueue(newWorld(t, 1)).adopt()
+	q := newQueue(newWorld(t, 1))
 	q.produce(0, "a", "b")
 	first := q.consume()
 	q.awaitStored("a b")
@@ -310,12 +296,12 @@ func TestANodeThatLostItsPartitionUnnoticedStoresNothing(t *testing.T) {
 	q.awaitStored("a b c")
 }
 
-// With the Envelope option, a message holds the record's key, headers and value. The test runs both before
-// and after the cluster has upgraded to the latest log version.
+// With the Envelope option, a message holds the record's key, headers and value.
 func TestAWholeRecordGoesIntoTheQueue(t *testing.T) {
-	for name, adopt := range map[string]func(*queue) *queue{"before": func(q *queue) *queue { return q }, "since": (*queue).adopt} {
-		t.Run(name, func(t *testing.T) {
-			q := adopt(newQueue(newWorld(t, 1)))
+	for _, steps := range []bool{false, true} {
+		t.Run(fmt.Sprint("steps=", steps), func(t *testing.T) {
+			q := newQueue(newWorld(t, 1))
+			q.steps = steps
 			q.config.Envelope = true
 			q.produce(0, "order-7")
 			q.consume()

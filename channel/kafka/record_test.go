@@ -21,7 +21,7 @@ func TestARecordsKeyAndHeadersBecomeGroupAndAttributes(t *testing.T) {
 	t.Parallel()
 	for _, steps := range []bool{false, true} {
 		q, _ := fakeQueue(t, 1)
-		q.adopt().steps, q.config.KeyAsGroup = steps, true
+		q.steps, q.config.KeyAsGroup = steps, true
 		q.produce(0, "order-7", "", "a key", "a key")
 		q.consume(func(in *channel.Intake) { in.ForwardHeaders = []string{"Trace"} })
 		await.Until(q, "four messages", func() bool { return len(q.stored()) == 4 })
@@ -68,7 +68,7 @@ func TestAnUnavailableServerCausesNoDeadLetters(t *testing.T) {
 func TestAMissingQueueIsReportedAtOnceAndCausesNoDeadLetters(t *testing.T) {
 	t.Parallel()
 	q, _ := fakeQueue(t, 1)
-	q.adopt().do(fsm.Command{Op: fsm.OpDeleteQueue, Spool: fsm.DefaultSpool, Queue: "q"})
+	q.do(fsm.Command{Op: fsm.OpDeleteQueue, Spool: fsm.DefaultSpool, Queue: "q"})
 	var node atomic.Pointer[ingress]
 	attempts := 0
 	node.Store(q.consume(func(in *channel.Intake) {
@@ -100,7 +100,7 @@ func TestStoppingBeforeKafkaHasRespondedIsNoError(t *testing.T) {
 		broker.KeepControl()
 		return nil, nil, true // no response
 	})
-	i := q.adopt().consume()
+	i := q.consume()
 	i.Stop(t.Context())
 	if lastError := i.Status().LastError; lastError != "" {
 		t.Errorf("the last error is %q", lastError)

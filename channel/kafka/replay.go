@@ -262,7 +262,7 @@ func (r *replay) isOurs(letter *kgo.Record) bool {
 	if group, ok := lastHeader(letter, groupHeader); ok {
 		return string(group) == r.config.Group
 	}
-	origin, ok := lastHeader(letter, originHeader) // dead letters from the first release have no group header, so compare their source topic instead
+	origin, ok := lastHeader(letter, originHeader) // for a dead letter without a group header, compare the source topic instead
 	topic, _, _ := strings.Cut(string(origin), "/")
 	return !ok || slices.Contains(r.config.Topics, topic)
 }

@@ -111,8 +111,8 @@ func TestAReplaySkipsTheLettersOfAnotherGroup(t *testing.T) {
 	for _, letter := range []kgo.Record{
 		{Value: []byte("theirs"), Headers: headers(originHeader, w.topic+"/0/0", groupHeader, "other")},
 		{Value: []byte("ours"), Headers: headers(originHeader, w.topic+"/0/0", groupHeader, w.config.Group)},
-		{Value: []byte("theirs of the first release"), Headers: headers(originHeader, "other/0/0")},
-		{Value: []byte("ours of the first release"), Headers: headers(originHeader, w.topic+"/0/1")},
+		{Value: []byte("theirs without a group"), Headers: headers(originHeader, "other/0/0")},
+		{Value: []byte("ours without a group"), Headers: headers(originHeader, w.topic+"/0/1")},
 	} {
 		letter.Topic = w.config.DeadLetter
 		if err := w.client.ProduceSync(t.Context(), &letter).FirstErr(); err != nil {
@@ -122,7 +122,7 @@ func TestAReplaySkipsTheLettersOfAnotherGroup(t *testing.T) {
 	m := &mendable{}
 	i, _ := w.consume(m.deliver)
 	m.replays(t, i, "2 0 0 0 false")
-	if want := []string{" ours", " ours of the first release"}; !slices.Equal(m.bodies, want) {
+	if want := []string{" ours", " ours without a group"}; !slices.Equal(m.bodies, want) {
 		t.Errorf("processed were %q, want %q", m.bodies, want)
 	}
 }
@@ -130,7 +130,7 @@ func TestAReplaySkipsTheLettersOfAnotherGroup(t *testing.T) {
 // The dead letters have no keys, so deduplication cannot prevent repeats. Each dead letter must still be
 // stored only once, although some responses from the cluster are lost.
 func TestADeadLetterIsStoredOnce(t *testing.T) {
-	q := newQueue(newWorld(t, 1)).adopt()
+	q := newQueue(newWorld(t, 1))
 	letters := q.config.DeadLetterOf(q.topic)
 	q.create(letters, 1, nil)
 	const all = "a b c d e f g h"
@@ -193,10 +193,10 @@ func (q *queue) forgetReplays() {
 func TestAReplayRepeatsNothingAfterKafkaForgotItsOffsets(t *testing.T) {
 	for _, steps := range []bool{false, true} {
 		t.Run(fmt.Sprint("steps=", steps), func(t *testing.T) {
-			q := newQueue(newWorld(t, 1)).adopt()
+			q := newQueue(newWorld(t, 1))
 			q.steps = steps
 			letters := q.letters()
-			letters.produce(0, "replayed by the previous release", "a")
+			letters.produce(0, "replayed without a mark", "a")
 			earlier := kadm.Offsets{}
 			earlier.Add(kadm.Offset{Topic: letters.topic, At: 1, LeaderEpoch: noEpoch, Metadata: plainTag})
 			await.Until(q, "a commit", func() bool { return q.admin.CommitAllOffsets(t.Context(), q.config.Group+replaySuffix, earlier) == nil })
@@ -215,7 +215,7 @@ func TestAReplayRepeatsNothingAfterKafkaForgotItsOffsets(t *testing.T) {
 func TestLettersThatReplaceATruncatedTailAreReplayed(t *testing.T) {
 	t.Parallel()
 	b := newLossyBroker(t)
-	b.adopt().config.Topics, b.config.DeadLetter = []string{"source"}, b.topic
+	b.config.Topics, b.config.DeadLetter = []string{"source"}, b.topic
 	b.produce(0, "a")
 	b.flush()
 	b.produce(0, "b", "c", "d")
@@ -230,7 +230,7 @@ func TestLettersThatReplaceATruncatedTailAreReplayed(t *testing.T) {
 func TestAReplayThatGetsNoLetterInTimeSaysSo(t *testing.T) {
 	t.Parallel()
 	q, broker := fakeQueue(t, 1)
-	q.adopt().letters().produce(0, "a")
+	q.letters().produce(0, "a")
 	ctx, timeIsUp := context.WithCancel(t.Context())
 	broker.ControlKey(int16(kmsg.Fetch), func(kmsg.Request) (kmsg.Response, error, bool) {
 		broker.KeepControl()

@@ -7,8 +7,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/spoolraft/spoolraft/fsm"
 )
 
 // assigned is called when the consumer group assigns partitions of dead-letter topics to the replay. It
@@ -44,7 +42,7 @@ func (r *replay) locate(ctx context.Context, at place) (position, error) {
 	if err != nil {
 		return nowhere, err
 	}
-	mark, err := r.takeMark(ctx, r.metadata.cluster, r.group, log, fsm.ReplayEpochs)
+	mark, err := r.takeMark(ctx, r.metadata.cluster, r.group, log)
 	if err != nil {
 		return nowhere, err
 	}
@@ -92,7 +90,7 @@ func (r *replay) commit(ctx context.Context, at place, to position) error {
 
 // saveReplayed copies the committed offsets of the consumer group that replays dead-lettered records into
 // the read positions that this cluster stores, before Kafka expires those offsets. An offset can be ahead
-// of the stored position if an earlier release ran the replay, or if the channel was deleted and
+// of the stored position if a replay only committed, or if the channel was deleted and
 // recreated. saveReplayed reports false if the caller must try again.
 func (i *ingress) saveReplayed(ctx context.Context) bool {
 	group := i.config.Group + replaySuffix
@@ -116,7 +114,7 @@ func (i *ingress) saveReplayed(ctx context.Context) bool {
 		if err != nil { // not a dead-letter topic that the channel can replay
 			continue
 		}
-		mark, err := i.takeMark(ctx, m.cluster, group, log, fsm.ReplayEpochs)
+		mark, err := i.takeMark(ctx, m.cluster, group, log)
 		if c := i.commitOf(commits, m.cluster, log.at, log.topicID); err == nil && c.Offset > mark.position().Offset {
 			err = mark.moveTo(ctx, c.position)
 		}

@@ -120,16 +120,12 @@ func (s *session) leave(ctx context.Context) {
 	s.forget(everyPartition)
 }
 
-// poll watches the membership and the cluster's log version until the session ends.
+// poll watches the membership until the session ends.
 func (s *session) poll() {
-	for rules := s.in.Rules(); s.active.Err() == nil; {
+	for s.active.Err() == nil {
 		ctx, cancel := context.WithTimeout(s.active, commitEvery)
 		s.member.PollFetches(ctx).EachError(s.noteError)
 		cancel()
-		if now := s.in.Rules(); now != rules { // the Raft log version has changed; a newer one can store each partition's leader epoch too, so store the positions again
-			rules = now
-			s.relocateAll()
-		}
 		s.member.AllowRebalance()
 	}
 }
@@ -147,14 +143,6 @@ func (s *session) noteError(topic string, number int32, err error) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.dropped[at] = s.partitions[at] == nil
-	}
-}
-
-func (s *session) relocateAll() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, p := range s.partitions {
-		s.relocate(p)
 	}
 }
 

@@ -115,7 +115,7 @@ func TestATopicRecreatedDuringADeliveryIsReadFromItsBeginning(t *testing.T) {
 func TestPartitionsFollowTheirLeadersWithoutAJump(t *testing.T) {
 	t.Parallel()
 	q, brokers := fakeQueue(t, 1, kfake.NumBrokers(3))
-	i, stored := q.adopt().consume(), "a"
+	i, stored := q.consume(), "a"
 	q.produce(0, "a")
 	q.awaitStored(stored)
 	for leader := range int32(2) {

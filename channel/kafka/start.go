@@ -72,10 +72,8 @@ func (i *ingress) beginTopics(ctx context.Context, topics ...string) (refused er
 	return refused
 }
 
-// unknownBrokers is a marker that earlier releases store once they have recorded a topic's start
-// positions. This release instead stores a hash of the configured broker addresses ([ingress.brokersTag]),
-// and [ingress.beginTopic] accepts both. The earlier releases only test for a value above 0, so they
-// accept the hash too.
+// unknownBrokers is a stored marker which says that a topic's start positions were recorded, but not for
+// which brokers. [ingress.beginTopic] accepts it in place of any [ingress.brokersTag].
 const unknownBrokers = 1
 
 // brokersTag returns the hash with which [ingress.beginTopic] detects that the broker addresses have
@@ -95,14 +93,11 @@ func (i *ingress) brokersTag() int64 {
 func (i *ingress) beginTopic(ctx context.Context, cluster string, topic kadm.TopicDetail, ends listing, commits kadm.OffsetResponses) error {
 	starts, unlisted := i.startsOf(cluster, topic, ends, commits)
 	atBrokers, err := i.take(ctx, fmt.Sprintf("begun %q %q", i.config.Group, topic.Topic))
-	if atBrokers == nil { // the spoolraft cluster's log version cannot store positions yet, so commit them to Kafka instead
-		if err = errors.Join(err, unlisted); err != nil || len(starts) == 0 {
-			return err
-		}
-		return i.admin.CommitAllOffsets(ctx, i.config.Group, starts)
+	if err != nil {
+		return err
 	}
 	inCluster, err := i.take(ctx, fmt.Sprintf("begun %q %q in %q", i.config.Group, topic.Topic, cluster))
-	if inCluster == nil {
+	if err != nil {
 		return err
 	}
 	if last := atBrokers.Next(); inCluster.Next() == 0 && last != unknownBrokers && last != i.brokersTag() {
@@ -152,7 +147,7 @@ func (i *ingress) startsOf(cluster string, topic kadm.TopicDetail, ends listing,
 // that another node has already stored.
 func (i *ingress) storeStart(ctx context.Context, cluster string, id kadm.TopicID, start kadm.Offset) error {
 	offset, epoch, err := i.takeStart(ctx, cluster, id, place{start.Topic, start.Partition})
-	if epoch == nil || offset.Next() > 0 {
+	if err != nil || offset.Next() > 0 {
 		return err
 	}
 	if err := set(ctx, epoch, int64(max(start.LeaderEpoch, noEpoch))+1); err != nil {
@@ -163,10 +158,10 @@ func (i *ingress) storeStart(ctx context.Context, cluster string, id kadm.TopicI
 
 // takeStart makes this node the only writer of the two replicated counters that store where reading of a
 // partition starts (see [ingress.take]). One counter holds the offset, and the other holds the Kafka
-// leader epoch plus one. The epoch result is nil unless this node became the writer of both.
+// leader epoch plus one.
 func (i *ingress) takeStart(ctx context.Context, cluster string, id kadm.TopicID, at place) (offset, epoch *channel.Reading, err error) {
 	source := fmt.Sprintf("start of %q %s", at.topic, sourceOf(cluster, i.config.Group, id, at.partition))
-	if offset, err = i.take(ctx, source); offset != nil {
+	if offset, err = i.take(ctx, source); err == nil {
 		epoch, err = i.take(ctx, "epoch of the "+source)
 	}
 	return offset, epoch, err
@@ -179,7 +174,7 @@ func (s *session) firstPosition(ctx context.Context, log *partitionLog) (positio
 		return nowhere, nil
 	}
 	offset, epoch, err := s.takeStart(ctx, s.cluster, log.topicID, log.at)
-	if epoch == nil || offset.Next() == 0 {
+	if err != nil || offset.Next() == 0 {
 		return nowhere, err
 	}
 	start, err := s.keepInHistory(ctx, log, position{Offset: offset.Next(), Epoch: int32(epoch.Next() - 1)})

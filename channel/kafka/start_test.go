@@ -93,7 +93,7 @@ func (q *queue) join() *ingress {
 }
 
 func TestNewestBeginsBeforeAnOpenTransaction(t *testing.T) {
-	q := newQueue(newWorld(t, 1)).adopt()
+	q := newQueue(newWorld(t, 1))
 	q.config.Newest = true
 	q.produce(0, "old")
 	producer, err := kgo.NewClient(kgo.SeedBrokers(q.config.Brokers...), kgo.TransactionalID(q.topic), kgo.TransactionTimeout(waitTimeout))
@@ -122,7 +122,7 @@ func TestNewestAppliesAgainOnlyToAnotherClusterAtOtherBrokers(t *testing.T) {
 			t.Parallel()
 			_, port := freePort(t)
 			q, broker := fakeQueue(t, 1, kfake.ClusterID("one"), kfake.Ports(port))
-			q.adopt().config.Newest = true
+			q.config.Newest = true
 			q.join().Stop(t.Context())
 			q.client.Close()
 			broker.Close()
@@ -149,17 +149,15 @@ func (q *queue) setMark(source string, value uint64) uint64 {
 	return taken.Max
 }
 
-// The current build must read from the start positions that the previous release stored, although that
-// release stored none for an empty partition and stored no Kafka leader epochs. The topic's "begun" flag,
-// which says that its start positions were chosen, must also stay set. Otherwise the previous release
-// would choose new start positions after a rollback.
-func TestStartsOfThePreviousReleaseWorkInBothDirections(t *testing.T) {
+// Stored start positions may lack Kafka's leader epochs, and an empty partition may have none. The topic's
+// "begun" flag, which says that its start positions were chosen, must stay set.
+func TestStoredStartsWithoutEpochsAreRead(t *testing.T) {
 	t.Parallel()
 	for start, want := range []string{"a b c", "b c"} {
 		t.Run(fmt.Sprint("start=", start), func(t *testing.T) {
 			t.Parallel()
 			q, broker := fakeQueue(t, 1, kfake.ClusterID("one"))
-			q.adopt().config.Newest = true
+			q.config.Newest = true
 			begun := fmt.Sprintf("begun %q %q", q.config.Group, q.topic)
 			q.setMark(fmt.Sprintf(`start of %q "one" %q %x 0`, q.topic, q.config.Group, broker.TopicInfo(q.topic).TopicID), uint64(start))
 			q.setMark(begun, 1)
@@ -168,7 +166,7 @@ func TestStartsOfThePreviousReleaseWorkInBothDirections(t *testing.T) {
 			q.produce(0, "c")
 			q.awaitStored(want)
 			if q.setMark(begun, 1) == 0 {
-				t.Error("the previous release would begin the topic again")
+				t.Error("the topic no longer counts as begun")
 			}
 		})
 	}

@@ -3,7 +3,6 @@ package kafka
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -78,7 +77,10 @@ func TestAnotherClusterInTheGroupIsReported(t *testing.T) {
 	w.produce(0, "a")
 	w.produce(1, "b")
 	consume := func(cluster string) *ingress {
-		in := channel.Intake{Channel: "in", Logger: slog.New(slog.DiscardHandler), ClusterID: func() string { return cluster }, Deliver: fail}
+		q := newQueue(w)
+		q.cluster = cluster
+		in := q.intake()
+		in.Deliver = fail
 		i, err := start(w.config, in, w.memory, new(clock).timers())
 		w.must(err)
 		return i

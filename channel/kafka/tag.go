@@ -16,15 +16,13 @@ const (
 	// tagPrefix begins the metadata of a Kafka offset commit that names a spoolraft cluster and a topic. It is
 	// followed by the words of a [tag].
 	tagPrefix = "spoolraft:2 "
-	// plainTag is the form that names neither a cluster nor a topic. It exists for nodes that predate log
-	// version [fsm.ChannelOptions], which recognize only this form. Such a node would mistake a commit with
-	// any other metadata for an operator's reset of the consumer group. It would then move the read position
-	// that is stored in the Raft log back to that commit's offset.
+	// plainTag is the form that names neither a cluster nor a topic. Replays commit with it, and a channel's
+	// own group may still have such commits.
 	plainTag = "spoolraft: the cluster's log has the position"
 )
 
-// tag is the metadata of a commit that begins with [tagPrefix]. Releases up to 0.7.0 write only the cluster
-// and the topic, and read them as the first and the last word, so all other words stand between those.
+// tag is the metadata of a commit that begins with [tagPrefix]. The cluster is its first word and
+// the topic its last. A stored tag may lack the words between those.
 type tag struct {
 	cluster string // see [ingress.clusterTag]
 	kafka   string // a hash of the ID of the Kafka cluster in which the commit was made; "" if unknown

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"strings"
 	"sync"
@@ -43,6 +42,7 @@ type world struct {
 	concurrency int         // the limit on concurrent deliveries; 0 for none
 	client      *kgo.Client // the client that the test itself uses
 	admin       *kadm.Client
+	marks       *queue // stores the read positions of the consumers that [world.consume] starts
 }
 
 // newWorld creates a topic on a real Kafka broker. Before the tier "all", or if this machine cannot run
@@ -126,7 +126,12 @@ type deliver = func(ctx context.Context, d *channel.Delivery) ([]byte, error)
 func (w *world) consume(d deliver) (*ingress, *clock) {
 	w.Helper()
 	c := &clock{}
-	i, err := start(w.config, channel.Intake{Channel: "in", HTTP: http.DefaultClient, HTTPWith: httpWith, KeyHeader: "Idempotency-Key", Logger: slog.New(slog.DiscardHandler), Concurrency: w.concurrency, Deliver: d}, w.memory, c.timers())
+	if w.marks == nil {
+		w.marks = newQueue(w)
+	}
+	in := w.marks.intake()
+	in.HTTP, in.HTTPWith, in.KeyHeader, in.Concurrency, in.Deliver = http.DefaultClient, httpWith, "Idempotency-Key", w.concurrency, d
+	i, err := start(w.config, in, w.memory, c.timers())
 	if err != nil {
 		w.Fatal(err)
 	}

@@ -10,6 +10,4 @@
 //
 // If the server loses a key through an eviction, a flush or a failover, the channel no longer recognizes
 // a later delivery with that key as a duplicate, and processes it.
-//
-// This package is a part of the server. It stays compatible, but applications should use package client.
 package redis

@@ -61,7 +61,7 @@ func tlsFront(t *testing.T, server *redistest.Server) string {
 	return l.Addr().String()
 }
 
-func TestEveryReleasedFormOfURLConnects(t *testing.T) {
+func TestEveryFormOfStoredURLConnects(t *testing.T) {
 	dir, err := os.MkdirTemp("", "redis") // The path of a socket must be short.
 	if err != nil {
 		t.Fatal(err)

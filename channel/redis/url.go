@@ -31,7 +31,7 @@ type endpoint struct {
 	idleTime, lifetime           time.Duration // 0 means no limit
 }
 
-// ignoredOptions are the options of go-redis's URLs that releases up to 0.9.0 accepted, and that have no effect now.
+// ignoredOptions are the options of go-redis's URLs that a stored connector may have, and that have no effect.
 // They tune that library, or its retries and timeouts, which the store has always overridden.
 var ignoredOptions = strings.Fields(`protocol max_retries min_retry_backoff max_retry_backoff dial_timeout dialer_retries
 	dialer_retry_timeout read_timeout write_timeout context_timeout_enabled read_buffer_size write_buffer_size disable_identity

@@ -17,6 +17,4 @@
 //     matches has the same outcome in every run.
 //
 // DESIGN.md gives the reasons and the rejected alternatives.
-//
-// This package is a part of the server. It stays compatible, but applications should use package client.
 package faults

@@ -50,7 +50,23 @@ func (b *broker) ReceiveMany(context.Context, string, string, uint32, uint32) (f
 	return fsm.Result{Deliveries: []fsm.Delivery{{ID: fsm.MessageID{Queue: 1, Message: 1}, Payload: "hello"}}}, b.err
 }
 
-func (b *broker) Await(string, string, func()) (leave func()) { return func() {} }
+func (b *broker) ReceiveWith(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+	return b.Do(ctx, &c)
+}
+
+func (b *broker) Probe(context.Context, fsm.Command) (r fsm.Result, final bool, err error) {
+	return fsm.Result{}, false, nil
+}
+
+func (b *broker) Await(string, string, func()) (leave func())                     { return func() {} }
+func (b *broker) AwaitKey(string, string, fsm.Fingerprint, func()) (leave func()) { return func() {} }
+func (b *broker) ExpectsMessage(string, string) bool                              { return true }
+func (b *broker) EmptySpool(context.Context, string) error                        { return b.err }
+func (b *broker) Rejection(context.Context, uint64, fsm.Command) fsm.Result       { return fsm.Result{} }
+func (b *broker) ConfirmPermit(context.Context) error                             { return nil }
+func (b *broker) Uninformed(context.Context) []string                             { return nil }
+func (b *broker) LeaderTimeMs() (int64, bool)                                     { return 0, true }
+func (b *broker) Leads() bool                                                     { return true }
 
 func (b *broker) Read(context.Context, fsm.Query) (fsm.Answer, error)      { return fsm.Answer{}, b.err }
 func (b *broker) Sealer() (fsm.Sealer, bool)                               { return fsm.Sealer{}, true }
@@ -67,7 +83,7 @@ func (b *broker) Documents(fsm.DocumentKind) ([]fsm.DocumentInfo, <-chan struct{
 
 func newAPI(t *testing.T, b *broker, change ...func(*httpapi.Config)) *httpapi.Server {
 	t.Helper()
-	config := httpapi.Config{Broker: b, AnyKey: true, Metrics: prometheus.NewRegistry()}
+	config := httpapi.Config{Broker: b, AnyKey: true, HideLeader: true, Metrics: prometheus.NewRegistry()}
 	for _, f := range change {
 		f(&config)
 	}

@@ -5,6 +5,4 @@
 //
 // The package also owns all client connections. It limits their number, closes them in a way that lets the
 // last response arrive, and holds the connections of long polls. DESIGN.md gives the reasons.
-//
-// This package is a part of the server. It stays compatible, but applications should use package client.
 package plain

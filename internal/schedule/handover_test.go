@@ -88,7 +88,7 @@ func TestOtherZoneRulesRepeatNoTick(t *testing.T) {
 	}
 }
 
-func TestTheRulesOfAnEarlierReleaseNeedNoGuess(t *testing.T) {
+func TestATickFromGosOwnZoneRulesNeedsNoGuess(t *testing.T) {
 	c, err := Timing{Cron: "0 */2 * * *", TimeZone: "UTC"}.compile()
 	must(t, err)
 	for _, offset := range []int{-3600, 3600} {

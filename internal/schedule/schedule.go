@@ -50,14 +50,6 @@ type Definition struct {
 	Priority     uint8             `json:"priority,omitempty"`
 }
 
-// needs returns the log version from which every node understands the definition.
-func (d *Definition) needs() fsm.Version {
-	if d.Priority > 0 {
-		return max(d.Timing.needs(), fsm.Priorities)
-	}
-	return d.Timing.needs()
-}
-
 // Envelope returns the attributes, group and tenant of a tick's message.
 func (d *Definition) Envelope(name string, tick int64) (fsm.Envelope, error) {
 	attributes := map[string]string{NameAttribute: name, TickAttribute: formatTick(tick)}
@@ -82,7 +74,7 @@ type document struct {
 	// Former is the timing that ended at SinceMs, if the schedule was retimed then.
 	Former formerTiming `json:"former,omitzero"`
 
-	// A runner writes these two fields. An older node ignores or removes them, and then behaves as it always did.
+	// A runner writes these two fields.
 
 	Dropped    int64 `json:"dropped,omitempty"`    // the last dropped tick that no stored one followed at once
 	EditedAtMs int64 `json:"editedAtMs,omitempty"` // the time of the user's last change, if a runner has written since
@@ -148,7 +140,7 @@ func (s *Schedule) droppedAsOf(dropped, now int64) int64 {
 func (s *Schedule) recordDrop(tick int64) fsm.Command {
 	doc := s.document
 	doc.Dropped, doc.EditedAtMs = tick, s.ChangedAtMs
-	return fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.ScheduleDocument, Name: s.id, Version: s.version, Payload: doc.text(), Since: doc.needs()}
+	return fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.ScheduleDocument, Name: s.id, Version: s.version, Payload: doc.text()}
 }
 
 // next returns the first tick to send after the given one. That includes a recent tick from before a change of

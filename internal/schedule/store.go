@@ -13,7 +13,7 @@ import (
 // wraps one of [fsm.ErrNotApplied], [fsm.ErrUnknown] and [fsm.ErrClosed].
 type Store struct {
 	Node interface {
-		logClock
+		Clock
 		Do(ctx context.Context, c *fsm.Command) (fsm.Result, error)
 		Read(ctx context.Context, q fsm.Query) (fsm.Answer, error)
 	}
@@ -38,11 +38,7 @@ var errNotFound error = &RejectedError{fsm.Result{Code: fsm.CodeDocumentNotFound
 
 func (st Store) read(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
 	q.Document = fsm.ScheduleDocument
-	a, err := st.Node.Read(ctx, q)
-	if _, behind := errors.AsType[*fsm.BehindError](err); behind {
-		return fsm.Answer{}, nil // A cluster whose leader does not know schedules has none.
-	}
-	return a, err
+	return st.Node.Read(ctx, q)
 }
 
 // Get returns a schedule.
@@ -112,7 +108,7 @@ func (st Store) change(ctx context.Context, name string, create bool, edit func(
 		if nowMs, setBack := timeOfDayMs(st.Node); setBack && doc.SinceMs == 0 {
 			doc.SinceMs = nowMs // The default is the log time of the change, which is in the future.
 		}
-		err = st.do(ctx, name, fsm.Command{Op: fsm.OpPutDocument, Version: was.version, Payload: doc.text(), Since: doc.needs()})
+		err = st.do(ctx, name, fsm.Command{Op: fsm.OpPutDocument, Version: was.version, Payload: doc.text()})
 		if rejected, ok := errors.AsType[*RejectedError](err); ok && rejected.Result.Code == fsm.CodeVersionConflict {
 			continue
 		}

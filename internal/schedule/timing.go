@@ -7,7 +7,6 @@ import (
 	"time"
 	_ "time/tzdata" // The container image has no zone files for time.LoadLocation.
 
-	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/internal/zones"
 )
 
@@ -22,14 +21,6 @@ type Timing struct {
 func (t Timing) Check() error {
 	_, err := t.compile()
 	return err
-}
-
-// needs returns the log version from which every node can compute the timing, if that is not the first.
-func (t Timing) needs() fsm.Version {
-	if c, err := parseCron(t.Cron); err == nil && c.days.has(lastDay) {
-		return fsm.LastDays
-	}
-	return 0
 }
 
 // zoneName excludes the files beside a system's zones, such as localtime, which differ between nodes.
@@ -97,7 +88,7 @@ func (c clock) counterpart(past int64) int64 {
 	if !followsLocalTime || c.ticksAt(past) {
 		return past
 	}
-	// Releases up to 0.8.0 used Go's choice of rules, which is still at hand.
+	// A stored tick may come from the rules that Go's own LoadLocation chooses.
 	if zone, err := time.LoadLocation(c.zone.String()); err == nil {
 		if former := (clock{cron: c.cron, zone: zone}); former.ticksAt(past) {
 			return past + former.offset(past) - c.offset(past)

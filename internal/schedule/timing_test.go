@@ -108,9 +108,7 @@ func TestMistakesNameTheField(t *testing.T) {
 func TestTheLastDayOfAMonth(t *testing.T) {
 	timing := Timing{Cron: "0 18 15,L * *", TimeZone: "Asia/Tokyo"}
 	c, err := timing.compile()
-	if err != nil || timing.needs() == 0 || (Timing{Cron: "@monthly"}).needs() != 0 {
-		t.Fatalf("it needs version %d: %v", timing.needs(), err)
-	}
+	must(t, err)
 	tick := time.Date(2028, 1, 20, 0, 0, 0, 0, time.UTC).Unix()
 	for _, day := range []string{"01-31", "02-15", "02-29", "03-15", "03-31", "04-15", "04-30"} {
 		if tick = c.next(tick); formatTick(tick) != "2028-"+day+"T09:00:00Z" {

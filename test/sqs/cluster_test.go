@@ -122,7 +122,7 @@ func ownCluster(t testing.TB, size int, flags ...string) *cluster {
 		c.nodes = append(c.nodes, n)
 	}
 	for _, n := range c.nodes {
-		n.awaitReady(t)
+		n.AwaitReady(t)
 	}
 	return c
 }
@@ -170,17 +170,6 @@ func (c *cluster) roles(t *testing.T) (leader, follower *node) {
 		return i >= 0, status.Leader
 	})
 	return leader, follower
-}
-
-// awaitReady waits until the node is ready and the cluster has upgraded to the log version that the SQS
-// API needs.
-func (n *node) awaitReady(t testing.TB) {
-	t.Helper()
-	n.AwaitReady(t)
-	await.UntilState(t, n.Name+" to support the SQS API", func() (bool, string) {
-		features := n.v1(t, "GET", "/v1/features", "").body
-		return strings.Contains(features, "delivery"), features
-	})
 }
 
 func (n *node) request(t testing.TB, method, path, body string, headers ...string) *http.Request {

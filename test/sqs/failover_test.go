@@ -66,7 +66,7 @@ func TestAttemptsAndCredentialsSurviveARestore(t *testing.T) {
 	n.cli(t, adminKey, "restore", c.path("backup"), "--node-id", n.Name, "--data", c.path("restored"))
 	n.Data = c.path("restored")
 	n.Start(t)
-	n.awaitReady(t)
+	n.AwaitReady(t)
 	finish(n)
 	equal(t, "attributes", q.attributes(), attributes)
 	equal(t, "tags", q.tags(), pairs("a", "1"))

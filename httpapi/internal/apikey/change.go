@@ -2,7 +2,6 @@ package apikey
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
@@ -78,36 +77,4 @@ func (s *Store) Evict(ctx context.Context) (found bool, err error) {
 		return false, WriteError{err}
 	}
 	return true, nil
-}
-
-// RemoveSpool removes a spool from every stored API key that lists it, so that those keys give no access
-// to a later spool with the same name. It revokes the keys that list no other spool, and reports whether
-// it found any key to change. After an error, some keys may have been changed. From log version
-// [fsm.WholeSpools] on, the deletion of the spool does this itself.
-func (s *Store) RemoveSpool(ctx context.Context, spool string) (changed bool, err error) {
-	for conflict := true; conflict; {
-		conflict = false
-		a, err := s.cluster.Read(ctx, ListQuery)
-		if err != nil {
-			return changed, err
-		}
-		for _, info := range a.Documents {
-			d, ok := Decode(info)
-			if !ok || !slices.Contains(d.Spools, spool) {
-				continue
-			}
-			if others := slices.DeleteFunc(slices.Clone(d.Spools), func(s string) bool { return s == spool }); len(others) > 0 {
-				d.Spools = others
-			} else {
-				d.Scopes = []string{}
-			}
-			result, err := s.cluster.Do(ctx, d.put(info.Name, info.Version))
-			if err != nil {
-				return changed, WriteError{err}
-			}
-			changed = true
-			conflict = conflict || result.Code == fsm.CodeVersionConflict
-		}
-	}
-	return changed, nil
 }

@@ -34,9 +34,9 @@ type File struct{ current atomic.Pointer[keySet] }
 // and a word that starts with # begins a comment. Errors give the line number and never quote the line.
 // After an error, the keys are unchanged.
 //
-// The first release accepted some lines that now count as mistakes. Reload still accepts such a line if
-// its key was already loaded before this call, or if lenient is set. If lenient is set, Reload also skips
-// lines that cannot be a key, such as separators.
+// Some lines count as mistakes although they define a key. Reload accepts such a line if its key was
+// already loaded before this call, or if lenient is set. If lenient is set, Reload also skips lines that
+// cannot be a key, such as separators.
 //
 // The returned warning describes the first line that was accepted but may be a mistake, if there is one.
 func (f *File) Reload(text io.Reader, lenient bool) (warning string, err error) {
@@ -81,7 +81,7 @@ type keyLine struct {
 	text    string // the first word, which is the key or its digest
 	digest  Digest
 	key     *Key  // nil if the line defines no key
-	mistake error // set if the line is invalid now, although the first release accepted it
+	mistake error // set if the line is invalid, but a lenient reload tolerates it
 }
 
 // warning returns the reason why an accepted line may be a mistake, or "" if there is none.

@@ -50,7 +50,7 @@ func Names(s Scope) []string {
 }
 
 // peeksAlone reports whether s has Peek without one of [AllScopes]. Such a key could find no message to read, and
-// the API could not describe it, because released clients expect at least one scope that they know.
+// the API could not describe it, because generated clients expect at least one scope that they know.
 func (s Scope) peeksAlone() bool { return s&Peek != 0 && s&AllScopes == 0 }
 
 const peekNeedsCompany = "peek cannot find messages by itself, so add the scope read"

@@ -189,7 +189,7 @@ func (s *Store) stored() *cache {
 			c.keys[digest] = k
 			if d := k.stored.document; k.stored.revoked && !d.InFile && s.file.current.Load().find(digest) != nil {
 				d.InFile = true
-				go s.update(k.stored, d, fsm.KeysInFiles)
+				go s.update(k.stored, d)
 			}
 		}
 	}
@@ -209,16 +209,13 @@ func (s *Store) RecordUse(k *Key, now time.Time) {
 	}
 	d := k.stored.document
 	d.LastUsedAtMs = nowMs
-	go s.update(k.stored, d, 0)
+	go s.update(k.stored, d)
 }
 
 // update replaces the stored document of the API key k with d. It does nothing if the document has changed
-// since k was read, so it cannot undo a revocation. It also does nothing until the cluster has upgraded to
-// the log format version "since", which d requires.
-func (s *Store) update(k *storedKey, d Document, since fsm.Version) {
+// since k was read, so it cannot undo a revocation.
+func (s *Store) update(k *storedKey, d Document) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	command := d.put(k.id, k.version)
-	command.Since = max(command.Since, since)
-	_, _ = s.cluster.Do(ctx, command)
+	_, _ = s.cluster.Do(ctx, d.put(k.id, k.version))
 }

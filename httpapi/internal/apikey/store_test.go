@@ -69,15 +69,15 @@ func TestLifeOfStoredKey(t *testing.T) {
 		t.Errorf("a valid key was evicted: %v", err)
 	}
 
-	if changed, err := s.RemoveSpool(t.Context(), "a"); !changed || err != nil {
-		t.Errorf("the spool was not removed: %v", err)
-	}
-	if k, err := s.Find(digest); err != nil || k.Scopes != Send|Read || !slices.Equal(k.Spools, []string{"b"}) || k.ID() != someDigest {
+	if k, err := s.Find(digest); err != nil || k.Scopes != Send|Read || !slices.Equal(k.Spools, []string{"a", "b"}) || k.ID() != someDigest {
 		t.Errorf("got %+v, %v", k, err)
 	}
-	_, _ = s.RemoveSpool(t.Context(), "b")
+	if command, err = s.RevokeCommand(t.Context(), someDigest); err != nil {
+		t.Fatal(err)
+	}
+	c.apply(t, command)
 	if _, err := s.Find(digest); err != ErrUnknown {
-		t.Errorf("a key without spools gets %v", err)
+		t.Errorf("a revoked key gets %v", err)
 	}
 	if _, err := s.RevokeCommand(t.Context(), someDigest); err != ErrNotStored {
 		t.Errorf("revoking a revoked key gets %v", err)
@@ -115,16 +115,15 @@ func TestLookupsAreLimited(t *testing.T) {
 	}
 }
 
-// TestDocumentFields fails when a field is added to Document. Nodes of the first release ignore an unknown
-// field, and drop it when they rewrite the document. A command that writes a new field must therefore set
+// TestDocumentFields fails when a field is added to Document. A node grants nothing to a key
+// with a field that it does not know. A command that writes a new field must therefore set
 // [fsm.Command.Since], so that the cluster rejects the command until all nodes know the field.
 func TestDocumentFields(t *testing.T) {
 	var fields []string
 	for i := range reflect.TypeFor[Document]().NumField() {
 		fields = append(fields, reflect.TypeFor[Document]().Field(i).Name)
 	}
-	released, since := []string{"Name", "Scopes", "Spools", "CreatedAtMs", "LastUsedAtMs"}, []string{"InFile"}
-	if want := slices.Concat(released, since); !slices.Equal(fields, want) {
-		t.Errorf("the fields are %v, of which the release knows %v", fields, released)
+	if want := []string{"Name", "Scopes", "Spools", "CreatedAtMs", "LastUsedAtMs", "InFile"}; !slices.Equal(fields, want) {
+		t.Errorf("the fields are %v, of which every node knows %v", fields, want)
 	}
 }

@@ -28,7 +28,7 @@ func golden(t testing.TB) map[string]string {
 	return batches
 }
 
-// TestGoldenBatches pins the binary encoding, on which released clients depend.
+// TestGoldenBatches pins the binary encoding, on which clients depend.
 func TestGoldenBatches(t *testing.T) {
 	batches := golden(t)
 	line := func(name, got string) {

@@ -14,9 +14,9 @@ import (
 // binaryEncoding is the encoding for programs. A batch has a version, the kind of its items and
 // their count, followed by each item with a length prefix.
 type binaryEncoding struct {
-	traced   bool // If set, deliveries include trace contexts, which older clients cannot parse.
+	traced   bool // If set, deliveries include trace contexts.
 	metadata bool // If set, deliveries include all metadata, including trace contexts.
-	routing  bool // If set, the metadata includes each delivery's tenant and topic. Older clients would mistake these fields for the start of the payload.
+	routing  bool // If set, the metadata includes each delivery's tenant and topic. A client that did not ask for them would mistake these fields for the start of the payload.
 	stable   bool // If set, the metadata includes the ids that survive a move.
 	priority bool // If set, the metadata includes priorities.
 }

@@ -56,8 +56,7 @@ type Call struct {
 	Region   string // the region in the signature, or "" if the request has none
 	Trace    fsm.TraceContext
 	Sealer   fsm.Sealer
-	Rules    fsm.Version // the cluster's log version, as far as this node knows
-	Memory   Memory      // nil if there is no limit
+	Memory   Memory // nil if there is no limit
 
 	Response wire.Response
 	Receive  *PlannedReceive // set by ReceiveMessage, which only validates the request; the caller of [Adapter.Run] performs the receive

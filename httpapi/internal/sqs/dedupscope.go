@@ -12,16 +12,13 @@ import (
 type fifoScope struct {
 	byGroup bool
 	// unmarkedWide is set if a wide key without a group's mark may be that of an SQS message in the same group,
-	// which an earlier release has stored.
+	// which was stored without a [fsm.KeyScope].
 	unmarkedWide bool
 	revision     uint64
 }
 
-func (c *Call) scopeOfQueue(q queue) fifoScope {
+func scopeOfQueue(q queue) fifoScope {
 	byGroup := q.meta.text(attrDedupScope) == "messageGroup"
-	if c.Rules < fsm.KeyScopes { // The nodes of earlier releases use the scope at creation, and all must agree.
-		byGroup = q.meta.DedupByGroup
-	}
 	return fifoScope{byGroup: byGroup, unmarkedWide: !q.meta.DedupByGroup, revision: q.Metadata.Revision}
 }
 
@@ -30,15 +27,13 @@ func scopeOfTopic(t topic) fifoScope {
 }
 
 // setKeys gives a send its keys. The wide key is the one that the native API derives from the same string.
-func (c *Call) setKeys(command *fsm.Command, s fifoScope, group, dedupID string) {
+func setKeys(command *fsm.Command, s fifoScope, group, dedupID string) {
 	key, other := fsm.FingerprintOf(dedupID), fsm.FingerprintOf(string(appendField(nil, group))+dedupID)
 	if s.byGroup {
 		key, other = other, key
 	}
 	command.Keyed, command.Key = true, key
-	if c.Rules >= fsm.KeyScopes {
-		command.Scope = &fsm.KeyScope{OtherKey: other, Unmarked: !s.byGroup || s.unmarkedWide, Revision: s.revision}
-	}
+	command.Scope = &fsm.KeyScope{OtherKey: other, Unmarked: !s.byGroup || s.unmarkedWide, Revision: s.revision}
 }
 
 // inCurrentScope calls store until the cluster has taken no item for a duplicate by outdated metadata. The

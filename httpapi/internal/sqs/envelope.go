@@ -19,7 +19,7 @@ type protocolData struct {
 	dedupID     string
 	subject     string
 	arnPrefix   string            // the ARN that the publisher gave, without the name of the topic
-	group       string            // the MessageGroupId of a standard-queue message, if it could not be stored as the tenant; see [Call.envelopeOf]
+	group       string            // the MessageGroupId of a standard-queue message that was stored without a tenant
 	types       map[string]string // data types by attribute name; an attribute that is not listed is a String
 }
 
@@ -28,7 +28,7 @@ const (
 	tagSender      = 's'
 	tagTraceHeader = 't'
 	tagDedupID     = 'd'
-	tagGroup       = 'g'
+	tagGroup       = 'g' // Stored messages may have it, but a send stores a tenant instead.
 	tagSubject     = 'j'
 	tagARNPrefix   = 'r'
 	tagPublication = 'p' // Only an import stores it; see [Provenance].
@@ -42,21 +42,15 @@ func appendTagged(b []byte, tag byte, value string) []byte {
 	return append(binary.AppendUvarint(append(b, tag), uint64(len(value))), value...)
 }
 
-// envelopeOf returns the envelope of a valid message.
-//
-// For a standard queue or topic, the MessageGroupId becomes the message's tenant. A cluster that has not
-// upgraded to log version [fsm.Tenants] would reject a message with a tenant. In such a cluster, the id
-// goes into the [protocolData] instead, so that receivers still get it.
+// envelopeOf returns the envelope of a valid message. For a standard queue or topic, the MessageGroupId
+// becomes the message's tenant.
 func (c *Call) envelopeOf(e *wire.Entry, dedupID string) (fsm.Envelope, *wire.Error) {
 	data := appendTagged(appendTagged(make([]byte, 0, 128), tagSender, c.Caller.Name), tagDedupID, dedupID)
 	var group, tenant string
-	switch id := e.MessageGroupID.Value; {
-	case c.fifo():
-		group = id
-	case c.Rules >= fsm.Tenants:
-		tenant = id
-	default:
-		data = appendTagged(data, tagGroup, id)
+	if c.fifo() {
+		group = e.MessageGroupID.Value
+	} else {
+		tenant = e.MessageGroupID.Value
 	}
 	data = appendTagged(appendTagged(data, tagTraceHeader, c.traceHeader(e)), tagSubject, e.Subject.Value)
 	var native map[string]string

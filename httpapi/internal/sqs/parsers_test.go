@@ -112,19 +112,19 @@ func TestContentHashCoversEveryParameter(t *testing.T) {
 // TestProtocolDataIsStable pins the format of the protocol data, which holds the SQS-specific fields of a
 // stored message.
 func TestProtocolDataIsStable(t *testing.T) {
-	const stored = "s\x03opsd\x01dg\x01gt\x01tj\x01ja\x08n Number"
-	c := &Call{Caller: Caller{Name: "ops"}, HTTP: &http.Request{}, Rules: fsm.Tenants - 1}
+	const stored = "s\x03opsd\x01dt\x01tj\x01ja\x08n Number"
+	c := &Call{Caller: Caller{Name: "ops"}, HTTP: &http.Request{}}
 	e, err := c.envelopeOf(&wire.Entry{
 		Subject:                 wire.Optional[string]{Value: "j", Set: true},
 		MessageSystemAttributes: []wire.Attribute{{StringValue: "t"}},
 		MessageGroupID:          wire.Optional[string]{Value: "g", Set: true},
 		MessageAttributes:       []wire.Attribute{{Name: "n", DataType: "Number", StringValue: "1"}, {Name: "s", DataType: "String", StringValue: "x"}},
 	}, "d")
-	if err != nil || e.ProtocolData() != stored || e.Group() != "" {
+	if err != nil || e.ProtocolData() != stored || e.Group() != "" || e.Tenant() != "g" {
 		t.Errorf("stored %q in group %q, %v", e.ProtocolData(), e.Group(), err)
 	}
 	want := protocolData{sender: "ops", traceHeader: "t", dedupID: "d", subject: "j", group: "g", types: map[string]string{"n": "Number"}}
-	if got := parseProtocolData("?\x05later" + stored); !reflect.DeepEqual(got, want) {
+	if got := parseProtocolData("?\x05laterg\x01g" + stored); !reflect.DeepEqual(got, want) {
 		t.Errorf("read %+v", got)
 	}
 }

@@ -160,7 +160,7 @@ func (c *Call) planPublish(t topic, e *wire.Entry, command *fsm.Command) (err *w
 		if dedupID == "" {
 			dedupID = contentDedupID(e)
 		}
-		c.setKeys(command, scopeOfTopic(t), e.MessageGroupID.Value, dedupID)
+		setKeys(command, scopeOfTopic(t), e.MessageGroupID.Value, dedupID)
 	}
 	command.Envelope, err = c.envelopeOf(e, dedupID)
 	if c.givenARN != "" && slices.ContainsFunc(t.Subscriptions, func(s fsm.SubscriptionInfo) bool { return s.SNSEnvelope }) {

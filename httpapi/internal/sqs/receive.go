@@ -35,7 +35,7 @@ func planReceive(c *Call) *wire.Error {
 	}
 	p := &PlannedReceive{Command: fsm.Command{
 		Op: fsm.OpReceiveMany, Spool: c.Spool, Queue: c.Queue, Count: uint32(r.MaxNumberOfMessages.Or(1)), HasLease: true,
-		NoFailedState: c.Rules >= fsm.VisibilityTimeouts,
+		NoFailedState: true,
 	}}
 	if fifo {
 		p.Command.PerGroup = p.Command.Count
@@ -79,7 +79,7 @@ func (c *Call) WriteMessages(deliveries []fsm.Delivery, reserve func(bytes int) 
 
 func (c *Call) writeMessage(d *fsm.Delivery) {
 	w, data := &c.Response, parseProtocolData(d.Envelope.ProtocolData())
-	id, body := MessageID(cmp.Or(d.StableID, fsm.EarlierID(d.ID, d.Origin))), d.Payload
+	id, body := MessageID(d.StableID), d.Payload
 	notifies := isNotification(d)
 	if notifies {
 		body = c.notificationOf(d, &data)
@@ -89,7 +89,7 @@ func (c *Call) writeMessage(d *fsm.Delivery) {
 		body = base64.StdEncoding.EncodeToString([]byte(body))
 	}
 	w.Text("MessageId", id)
-	w.Text("ReceiptHandle", c.receiptHandle(d))
+	w.Text("ReceiptHandle", receipt.Handle(c.Sealer.Seal(fsm.Token{Sort: fsm.Lease, Queue: d.ID.Queue, Message: d.ID.Message, Moves: d.Moves})))
 	w.Text("MD5OfBody", md5Of([]byte(body)))
 	w.Text("Body", body)
 	if len(c.Request.AttributeNames) > 0 {
@@ -100,15 +100,6 @@ func (c *Call) writeMessage(d *fsm.Delivery) {
 		w.OptionalText("MD5OfMessageAttributes", md5OfAttributes(attributes))
 		w.Attributes(wire.Name{JSON: "MessageAttributes", Element: "MessageAttribute", Key: "Name"}, attributes)
 	}
-}
-
-// receiptHandle returns the lease token itself as long as a member may accept no other form.
-func (c *Call) receiptHandle(d *fsm.Delivery) string {
-	token := c.Sealer.Seal(fsm.Token{Sort: fsm.Lease, Queue: d.ID.Queue, Message: d.ID.Message, Moves: d.Moves})
-	if c.Rules < fsm.ReceiptHandles {
-		return token
-	}
-	return receipt.Handle(token)
 }
 
 // systemAttributes returns the requested system attributes that the message has.

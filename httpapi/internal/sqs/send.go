@@ -131,9 +131,9 @@ func (c *Call) proposeSends(sends []fsm.Command) []fsm.Outcome {
 }
 
 // identify sets the [fsm.StableID] of each message that was sent, which SQS clients see as its MessageId.
-// The id is computed from the queue's [fsm.IDSpace], which is zero until the cluster upgrades to log
-// version [fsm.StableIDs]. The parameter q was read before the sends, and the upgrade may have happened
-// since. If q's IDSpace is zero, identify therefore reads the queue again.
+// The id is computed from the queue's [fsm.IDSpace]. The parameter q may come from this node's own state,
+// which has no IDSpace while the node replays entries from before stable ids. In that case, identify reads the
+// queue from the leader.
 func (c *Call) identify(items []item, q queue) {
 	var err *wire.Error
 	if q.ids == (fsm.IDSpace{}) && slices.ContainsFunc(items, func(it item) bool { return it.err == nil }) {
@@ -195,7 +195,7 @@ func (c *Call) planSend(q queue, e *wire.Entry, command *fsm.Command) *wire.Erro
 		if dedupID, err = fifoDedupID(q, e); err != nil {
 			return err
 		}
-		c.setKeys(command, c.scopeOfQueue(q), e.MessageGroupID.Value, dedupID)
+		setKeys(command, scopeOfQueue(q), e.MessageGroupID.Value, dedupID)
 	case e.MessageDeduplicationID.Set:
 		return invalid("The parameter MessageDeduplicationId is valid for FIFO queues only")
 	default:

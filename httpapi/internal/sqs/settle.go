@@ -89,7 +89,7 @@ func (s settlement) run(c *Call, items []item) *wire.Error {
 func (s settlement) command(c *Call, token fsm.Token, e *wire.Entry) fsm.Command {
 	command := fsm.Command{Op: fsm.Op(s), Spool: c.Spool, Token: token, Late: !isFIFO(c.Queue)}
 	if s == visibilityChange {
-		command.NoFailedState = c.Rules >= fsm.VisibilityTimeouts
+		command.NoFailedState = true
 		command.HasLease, command.LeaseSeconds = true, uint32(e.VisibilityTimeout.Value)
 	}
 	return command

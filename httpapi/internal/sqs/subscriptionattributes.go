@@ -101,8 +101,8 @@ func (c *Call) checkRedrive(policy string) *wire.Error {
 	return nil
 }
 
-// outdated reports whether SNS wrote a subscription before log version [fsm.SubscriptionOptions], so that
-// its native fields cannot reflect its RedrivePolicy or the type of its queue.
+// outdated reports whether SNS stored a subscription without an endpoint in its metadata. The native fields
+// of such a subscription reflect neither its RedrivePolicy nor the type of its queue.
 func outdated(s *fsm.SubscriptionInfo) bool {
 	return s.Metadata != "" && s.DeadLetterQueue == "" && !s.Unordered && !strings.Contains(s.Metadata, `"`+attrEndpoint+`":`)
 }
@@ -113,7 +113,7 @@ func (c *Call) upgradeSubscriptions(t topic) {
 	own := c.Queue
 	for i := range t.Subscriptions {
 		s := &t.Subscriptions[i]
-		if c.Rules < fsm.SubscriptionOptions || !outdated(s) || isFIFO(s.Queue) == c.fifo() && !strings.Contains(s.Metadata, attrRedrive) {
+		if !outdated(s) || isFIFO(s.Queue) == c.fifo() && !strings.Contains(s.Metadata, attrRedrive) {
 			continue
 		}
 		c.Queue = s.Queue
@@ -140,27 +140,22 @@ func (c *Call) subscribeCommand(t topic, was *fsm.SubscriptionInfo, attributes m
 	maps.DeleteFunc(others, func(name, value string) bool {
 		return value == "" || name == attrRaw || name == attrFilter || name == attrFilterScope
 	})
-	command := &fsm.Command{Op: fsm.OpSubscribe, UID: t.UID, Version: fsm.IfAbsent, Subscription: s}
+	command := &fsm.Command{Op: fsm.OpSubscribe, UID: t.UID, Version: fsm.IfAbsent, Subscription: s, AnyQueue: true}
 	if was != nil {
 		command.Version, s.Unordered = was.Revision, was.Unordered
 	}
-	// The subscription may show that the cluster is upgraded before this node's own state does.
-	if c.Rules >= fsm.SubscriptionOptions || was != nil && (was.DeadLetterQueue != "" || was.Unordered) {
-		name, err := c.queueOfARN(deadLetterARN(others[attrRedrive]))
-		if err != nil {
-			return nil, err
-		}
-		if name != c.Queue {
-			s.DeadLetterQueue = name
-		}
-		if was == nil || outdated(was) {
-			s.Unordered = c.fifo() && !isFIFO(c.Queue)
-		}
-		command.AnyQueue, others[attrEndpoint] = true, attributes[attrEndpoint] // Even an empty endpoint shows that it is not outdated.
-	} else {
-		delete(others, attrEndpoint)
+	name, refusal := c.queueOfARN(deadLetterARN(others[attrRedrive]))
+	if refusal != nil {
+		return nil, refusal
 	}
-	text, _ := json.Marshal(others) // Encoding strings cannot fail.
+	if name != c.Queue {
+		s.DeadLetterQueue = name
+	}
+	if was == nil || outdated(was) {
+		s.Unordered = c.fifo() && !isFIFO(c.Queue)
+	}
+	others[attrEndpoint] = attributes[attrEndpoint] // Even an empty endpoint shows that it is not outdated.
+	text, _ := json.Marshal(others)                 // Encoding strings cannot fail.
 	if len(text) > fsm.MaxSubscriptionMetadataBytes {
 		return nil, invalid("The subscription's policies together exceed %d bytes", fsm.MaxSubscriptionMetadataBytes)
 	}

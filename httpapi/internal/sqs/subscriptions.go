@@ -65,7 +65,7 @@ func subscribe(c *Call) *wire.Error {
 	if err == nil {
 		c.Response.Text("SubscriptionArn", subscriptionARN(c.topicARN(c.Topic), cmp.Or(id, result.ID)))
 	}
-	return c.asEndpointError(&result, err)
+	return err
 }
 
 // visibleSubscriptions returns the subscriptions of t, except those whose queue has no valid SQS name.
@@ -108,7 +108,7 @@ func setSubscriptionAttributes(c *Call) *wire.Error {
 	if err != nil {
 		return err
 	}
-	result, err := c.changeTopic(func(t topic) (*fsm.Command, *wire.Error) {
+	_, err = c.changeTopic(func(t topic) (*fsm.Command, *wire.Error) {
 		s := c.findSubscription(t)
 		if s == nil {
 			return nil, errNoSubscription
@@ -123,16 +123,6 @@ func setSubscriptionAttributes(c *Call) *wire.Error {
 		maps.Copy(attributes, given)
 		return c.subscribeCommand(t, s, attributes)
 	})
-	return c.asEndpointError(&result, err)
-}
-
-// asEndpointError reports a missing queue as an invalid parameter, because NotFound would mean
-// that the topic or the subscription is missing. Only a cluster before log version [fsm.SubscriptionOptions]
-// needs the queue.
-func (c *Call) asEndpointError(r *fsm.Result, err *wire.Error) *wire.Error {
-	if r.Code == fsm.CodeQueueNotFound || r.Code == fsm.CodeQueueDeleting {
-		return invalid("The queue %s does not exist or is being deleted; create it first", awsName(c.Queue))
-	}
 	return err
 }
 

@@ -97,7 +97,7 @@ func createTopic(c *Call) *wire.Error {
 				return nil, errExists("Topic", "Attributes", name, "SetTopicAttributes")
 			}
 			for _, tag := range c.Request.Tags {
-				// A topic from a file or the native API never had the tags, and an earlier release ignored changed ones.
+				// A topic from a file or the native API never had the tags, and one without ChecksTags may have outdated ones.
 				if value, ok := t.meta.Tags[tag.Key]; (!ok || value != tag.Value) && t.meta.ChecksTags {
 					return nil, errExists("Topic", "Tags", tag.Key, "TagResource")
 				}

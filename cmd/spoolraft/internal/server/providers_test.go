@@ -81,33 +81,9 @@ func TestAnAPIKeyAsABasicPassword(t *testing.T) {
 }
 
 // beside is a node that has one peer.
-type beside struct {
-	*cluster.Node
-	version string
-}
-
-func (b *beside) PeerVersions() map[string]string { return map[string]string{"n2": b.version} }
+type beside struct{ *cluster.Node }
 
 func (*beside) Alone() bool { return false }
-
-func TestNewOptionsWaitForEveryMember(t *testing.T) {
-	member, _ := startWithQueues(t)
-	node := &beside{Node: member}
-	a := apiOf(t, member, node)
-	for _, option := range []string{`"empty_response": false, `, generalSignature(`"header": "S"`)} {
-		for version, status := range map[string]int{"": 503, "(devel)": 503, "0.7.0": 503, "0.8.0": 200, "0.10.0": 200} {
-			node.version = version
-			a.want(200, adminKey, putHook, "{"+into("a")+"}")
-			got := a.want(status, adminKey, putHook, "{"+option+into("a")+"}").Body.String()
-			if status == 200 {
-				node.version = ""
-				a.want(200, adminKey, putHook, "{"+option+into("b")+"}")
-			} else if !strings.Contains(got, "upgrade_pending") || !strings.Contains(got, "n2") {
-				t.Errorf("beside %q, the response is %s", version, got)
-			}
-		}
-	}
-}
 
 func TestAChangeMayNotStopAWorkingChannel(t *testing.T) {
 	member, _ := startWithQueues(t)

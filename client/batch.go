@@ -113,21 +113,12 @@ func (c *Client) settleBatch(settles []Settle) batch {
 }
 
 func (c *Client) settleBatchCall(settles []Settle, items []int) call {
-	withOptions := func(b []byte, i int) []byte { return settles[i].appendWithOptions(b) }
-	k := batchCall(c.inSpool("/settle-batch"), url.Values{}, nil)
-	if slices.ContainsFunc(items, func(i int) bool {
-		_, delayed := settles[i].delaySeconds()
-		return delayed && settles[i].Op == OpNack || settles[i].LeaseFor > 0
-	}) {
-		k.body = appendBatch(nil, batchOptions, items, withOptions)
-		return c.repeatable(k)
+	sort, encode := byte(batchSettles), (*Settle).append
+	if slices.ContainsFunc(items, func(i int) bool { return settles[i].hasOptions() }) {
+		sort, encode = batchOptions, (*Settle).appendWithOptions
 	}
-	k.body = appendBatch(nil, batchSettles, items, func(b []byte, i int) []byte { return settles[i].append(b) })
-	if slices.ContainsFunc(items, func(i int) bool { return settles[i].Reason != "" }) {
-		k = k.withFallback()
-		k.body = appendBatch(nil, batchOptions, items, withOptions)
-	}
-	return c.repeatable(k)
+	body := appendBatch(nil, sort, items, func(b []byte, i int) []byte { return encode(&settles[i], b) })
+	return c.repeatable(batchCall(c.inSpool("/settle-batch"), url.Values{}, body))
 }
 
 func batchCall(path string, query url.Values, body []byte) call {
@@ -295,30 +286,12 @@ func (c *Client) attemptBatch(ctx context.Context, p *pace, b batch, items []int
 		a.failOver = slices.ContainsFunc(outcomes, func(o itemOutcome) bool { return o.err != nil && shouldFailOver(o.err) })
 		return ok && len(outcomes) == len(items)
 	}
-	a, whole := c.attemptOrFallback(ctx, p, k)
-	if whole != nil {
+	if _, whole = c.attempt(ctx, p, k); whole != nil {
 		return slices.Repeat([]itemOutcome{{err: whole}}, len(items)), whole
 	}
-	if k.fallback == nil || a.legacy {
-		return outcomes, nil
-	}
-	// A partly upgraded cluster accepts the request, but rejects individual items with UpgradePending. Send
-	// those items again with k.fallback, which is the same request without its optional features.
-	var rejected, positions []int
-	for j, o := range outcomes {
-		if o.err == nil {
-			continue
-		}
-		o.err.repeatable = k.query.Has(paramRepeatable)
-		if o.err.Kind == UpgradePending {
-			rejected, positions = append(rejected, items[j]), append(positions, j)
-		}
-	}
-	if len(rejected) > 0 {
-		c.markLegacy()
-		again, _ := c.attemptBatch(ctx, p, b, rejected)
-		for n, j := range positions {
-			outcomes[j] = again[n]
+	for _, o := range outcomes {
+		if o.err != nil {
+			o.err.repeatable = k.query.Has(paramRepeatable)
 		}
 	}
 	return outcomes, nil

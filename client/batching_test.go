@@ -73,8 +73,8 @@ func (q *fakeQueue) RoundTrip(r *http.Request) (*http.Response, error) {
 	case "recv-batch":
 		count, _ := strconv.Atoi(r.URL.Query().Get("max"))
 		leases := q.lease(count)
-		_, _ = w.Write(appendBatch(nil, batchDeliveries, indexes(count), func(b []byte, i int) []byte {
-			return appendText(append(b, 1, 1, 0, 0), leases[i])
+		_, _ = w.Write(appendBatch(nil, batchMetadata, indexes(count), func(b []byte, i int) []byte {
+			return append(appendText(append(b, 1, 1, 0, 0), leases[i]), 0, 0)
 		}))
 	case "ack":
 		q.awaitStatuses(r, []string{r.Header.Get(headerLease)})

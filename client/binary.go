@@ -20,8 +20,6 @@ const (
 	batchSends       = 1
 	batchSettles     = 2
 	batchOutcomes    = 3
-	batchDeliveries  = 4
-	batchTraced      = 5  // deliveries with traceparents
 	batchOptions     = 6  // settlements with options
 	batchMetadata    = 7  // deliveries with metadata
 	batchSendOptions = 8  // messages to send, with options
@@ -146,6 +144,12 @@ func (m *Message) appendWithOptions(b []byte) []byte {
 // appendWithProvenance encodes the message as an item of the type batchImports.
 func (m *Message) appendWithProvenance(b []byte) []byte {
 	return m.appendWithOptions(appendText(b, string(m.Provenance)))
+}
+
+// hasOptions reports whether the settlement has a field that only [Settle.appendWithOptions] encodes.
+func (s *Settle) hasOptions() bool {
+	_, delayed := s.delaySeconds()
+	return delayed && s.Op == OpNack || s.Reason != "" || s.LeaseFor > 0
 }
 
 func (s *Settle) append(b []byte) []byte {
@@ -293,18 +297,12 @@ func readOutcome(s *scan) (o itemOutcome) {
 	return o
 }
 
-// readDeliveries reads a batch of deliveries of whichever kind the server supports.
+// readDeliveries reads a batch of deliveries with or without priorities.
 func readDeliveries(body []byte) (deliveries []*Delivery, ok bool) {
 	if deliveries, ok = readBatch(body, batchMetadata, readMetadataDelivery); ok {
 		return deliveries, true
 	}
-	if deliveries, ok = readBatch(body, batchPriorities, readPriorityDelivery); ok {
-		return deliveries, true
-	}
-	if deliveries, ok = readBatch(body, batchTraced, readTracedDelivery); ok {
-		return deliveries, true
-	}
-	return readBatch(body, batchDeliveries, readDelivery)
+	return readBatch(body, batchPriorities, readPriorityDelivery)
 }
 
 func readPriorityDelivery(s *scan) *Delivery {
@@ -315,7 +313,7 @@ func readPriorityDelivery(s *scan) *Delivery {
 }
 
 func readMetadataDelivery(s *scan) *Delivery {
-	d := readDelivery(s)
+	d := &Delivery{ID: s.id(), Retries: int(s.number()), LeaseExpiresAt: s.instant(), Lease: string(s.bytes())}
 	d.CreatedAt = s.instant()
 	parts := s.byte()
 	if parts&deliveryTrace != 0 {
@@ -351,19 +349,6 @@ func readMetadataDelivery(s *scan) *Delivery {
 			d.FirstCreatedAt = s.instant()
 		}
 	}
-	d.Payload = s.text
-	return d
-}
-
-func readTracedDelivery(s *scan) *Delivery {
-	d := readDelivery(s)
-	d.Traceparent = string(s.bytes())
-	d.Payload = s.text
-	return d
-}
-
-func readDelivery(s *scan) *Delivery {
-	d := &Delivery{ID: s.id(), Retries: int(s.number()), LeaseExpiresAt: s.instant(), Lease: string(s.bytes())}
 	d.Payload = s.text
 	return d
 }

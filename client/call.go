@@ -45,11 +45,9 @@ type call struct {
 	timeout  time.Duration   // One attempt may stall for timeout + wait. If timeout is 0, the request's retry schedule ([pace]) supplies it.
 	buffered time.Duration   // see [Client.watchUpload]
 	retrying context.Context // If retrying is set, its cancellation stops retries but not an attempt in flight.
-	fallback *call           // a simpler request to send if the cluster does not support this one
 
 	receivesFrom string // the queue of a receive whose leases are renewed while its response arrives
 	ownRateWait  bool   // the caller handles rate limits itself, so [Client.do] does not retry after RateLimited
-	ownFallback  bool   // the caller has an alternative for an older cluster, so [Client.do] does not wait for an upgrade
 
 	// read decodes a 2xx response. It reports false if the response is not a valid API
 	// response, such as a page from a proxy.
@@ -67,7 +65,6 @@ type response struct {
 	body     []byte
 	stream   io.ReadCloser // used instead of the body field if [call.stream] is set
 	attempts int
-	legacy   bool // whether this is the response to [call.fallback], the simpler request for an older cluster
 	// failOver is set by the call's read function if items of a batch might succeed on another node.
 	failOver bool
 
@@ -86,13 +83,13 @@ func (c *Client) inSpool(path string) string {
 func (c *Client) do(ctx context.Context, k call) (*response, error) {
 	var attempts attemptLog
 	for p := c.newPace(); ; {
-		a, err := c.attemptOrFallback(ctx, p, k)
+		a, err := c.attempt(ctx, p, k)
 		if err == nil {
 			a.attempts = p.attempts
 			return a, nil
 		}
 		attempts.record(err, p)
-		callerHandles := k.ownRateWait && err.Kind == RateLimited || k.ownFallback && err.Kind == UpgradePending
+		callerHandles := k.ownRateWait && err.Kind == RateLimited
 		if !c.again(err, k.effect) || callerHandles || !p.next(cmp.Or(k.retrying, ctx), err) {
 			if err.Kind == DedupClaimed {
 				err.lease = k.header.Get(headerLease)
@@ -104,6 +101,18 @@ func (c *Client) do(ctx context.Context, k call) (*response, error) {
 	}
 }
 
+const paramRepeatable = "repeatable"
+
+// repeatable returns the request k, such as an ack or a nack, with a parameter that asks the server to
+// remember its result, so that a retry gets the same result. If [Config.Repeatable] is off, it returns k
+// unchanged.
+func (c *Client) repeatable(k call) call {
+	if c.config.Repeatable {
+		k.query.Set(paramRepeatable, "true")
+	}
+	return k
+}
+
 // receiptWindow is how long the client trusts the server to remember the result of a settlement, such as
 // an ack. The server remembers a result only if the request has paramRepeatable, and keeps it for 120
 // seconds by its own clock.
@@ -111,14 +120,12 @@ const receiptWindow = 100 * time.Second
 
 // attemptLog tracks whether any failed attempt at one change may have taken effect.
 type attemptLog struct {
-	unknown        bool
-	withoutReceipt bool // set once an attempt was sent without asking the server to remember its result
+	unknown bool
 }
 
 func (l *attemptLog) record(e *Error, p *pace) {
 	l.unknown = l.unknown || e.Outcome == Unknown
-	l.withoutReceipt = l.withoutReceipt || !e.repeatable
-	if e.Kind == StaleToken && !l.withoutReceipt && time.Since(p.start) < receiptWindow {
+	if e.Kind == StaleToken && e.repeatable && time.Since(p.start) < receiptWindow {
 		// No earlier attempt took effect. If one had, the server would have remembered it and reported success
 		// again instead of StaleToken.
 		l.unknown = false

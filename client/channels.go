@@ -71,7 +71,7 @@ type ChannelKafka struct {
 	LastError           string    `json:"lastError"`           // empty if no error has occurred
 	LastErrorAt         time.Time `json:"lastErrorAt"`
 
-	ExactlyOnce       *bool       `json:"exactlyOnce,omitempty"` // nil if the node's release is older than 0.8.0
+	ExactlyOnce       *bool       `json:"exactlyOnce,omitempty"`
 	AtLeastOnceReason string      `json:"atLeastOnceReason,omitempty"`
 	WaitingPartitions int         `json:"waitingPartitions,omitempty"` // the node's partitions whose next record cannot be read or delivered yet
 	JumpsTotal        int64       `json:"jumpsTotal,omitempty"`

@@ -84,9 +84,8 @@ type Client struct {
 
 // clusterState is what a client has learned about its cluster.
 type clusterState struct {
-	node           atomic.Uint32             // index of the node for the next request, modulo the number of nodes
-	reachedCluster atomic.Bool               // whether any node of the cluster has responded
-	upgradeCheck   atomic.Pointer[time.Time] // when to next check for an upgrade; nil unless the cluster has rejected a feature as too new
+	node           atomic.Uint32 // index of the node for the next request, modulo the number of nodes
+	reachedCluster atomic.Bool   // whether any node of the cluster has responded
 	shortcut       shortcut
 	batchBytes     *batchLimit // for the payloads of one request
 	proxyLimit     proxyLimit

@@ -42,10 +42,6 @@ const (
 	// settleGrace is how long the consumer keeps trying to send a message's result, such as an ack or a nack,
 	// after the shutdown deadline (see [Consumer.DrainFor]) has passed or the lease has ended.
 	settleGrace = 5 * time.Second
-	// maxHeld limits how many messages the consumer keeps leased during their retry backoff, without occupying
-	// a worker. The consumer holds messages like this only if the cluster runs an older release that cannot
-	// delay a nack.
-	maxHeld = 1000
 )
 
 // Consumer receives messages from a queue and passes each to a handler, renewing the lease while the
@@ -91,9 +87,8 @@ type Consumer struct {
 	// passed during a shutdown. The consumer then nacks or releases the message while the handler still runs,
 	// and the worker moves on. The default is two seconds.
 	AbandonAfter time.Duration
-	// LeaseFor replaces the queue's lease timeout, if the cluster supports that. If the process crashes, its
-	// messages wait this long before they are delivered again. The maximum is a year. Zero selects the queue's
-	// lease timeout.
+	// LeaseFor replaces the queue's lease timeout. If the process crashes, its messages wait this long before
+	// they are delivered again. The maximum is a year. Zero selects the queue's lease timeout.
 	LeaseFor time.Duration
 	// Backoff returns the delay before a failed message is retried. The maximum is a week. If Backoff is nil,
 	// panics or does not return in time, the queue's retry backoff applies. If the queue has none, the delay
@@ -108,13 +103,11 @@ type consumerRun struct {
 	working   context.Context // ends at the drain deadline
 	waiting   context.Context // ends when the remaining handlers are abandoned
 	tasks     sync.WaitGroup
-	held      chan struct{} // a semaphore with maxHeld slots
 	slots     *slots
 	settler   *settler
 	renewer   *renewer
 
-	leaseForIgnored sync.Once
-	hasReceived     atomic.Bool // whether a receive has succeeded, even without a message
+	hasReceived atomic.Bool // whether a receive has succeeded, even without a message
 }
 
 // Run consumes until ctx ends. It then stops receiving, lets running handlers finish, settles their
@@ -140,8 +133,8 @@ func (c *Consumer) Run(ctx context.Context) error {
 	polling, cancelPolls := withGrace(receiving, pollWait+failoverAfter)
 	defer cancelPolls()
 	r := &consumerRun{
-		Consumer: c, receiving: receiving, working: working, waiting: waiting, held: make(chan struct{}, maxHeld),
-		slots: newSlots(c.Client, max(c.Workers, 1)), settler: newSettler(ctx), renewer: newRenewer(),
+		Consumer: c, receiving: receiving, working: working, waiting: waiting,
+		slots: newSlots(max(c.Workers, 1)), settler: newSettler(ctx), renewer: newRenewer(),
 	}
 	c.Client.runs.Store(r, true)
 	defer c.Client.runs.Delete(r)
@@ -241,11 +234,6 @@ func (r *consumerRun) poll(ctx context.Context, c *Client, key string, count int
 		k = c.receiveBatchCall(r.Queue, count, o)
 	}
 	k = k.keyed(key)
-	// A cluster that runs an older release gets this fallback request, which receives a single message.
-	// Batches have two drawbacks there. First, only the response for a single message includes its creation
-	// time. Second, that release cannot return the same leases to a retried receive. The leases in a lost
-	// response would therefore expire, and every message in the batch would use up a retry.
-	k.fallback = new(c.receiveCall(r.Queue, "/recv", ReceiveOptions{Wait: pollWait}))
 	k.retrying, k.ownRateWait = r.receiving, true
 	requested := time.Now()
 	deliveries, a, err := c.receive(ctx, k)
@@ -259,12 +247,12 @@ func (r *consumerRun) poll(ctx context.Context, c *Client, key string, count int
 		if renewed, ok := a.renewed[d.Lease]; ok {
 			d.end = renewed.end
 		}
-		if d.AttributesOmitted && !a.legacy {
+		if d.AttributesOmitted {
 			if err := c.fetchAttributes(ctx, r.Queue, key, d); err != nil {
 				return nil, false, err
 			}
 		}
-		d.legacy, d.queueBackoff = a.legacy, a.header.Get(headerBackoff) == "true"
+		d.queueBackoff = a.header.Get(headerBackoff) == "true"
 		if len(deliveries) > 1 { // Copy the payload, so that a handler that keeps it does not keep the whole response in memory.
 			d.Payload = bytes.Clone(d.Payload)
 		}
@@ -306,7 +294,7 @@ func temporary(err error) bool {
 }
 
 // mayBeFromGateway reports whether a rejection lacks a kind. Gateways word theirs as nodes do. A 400 does not count,
-// because the client has already repeated that request in its older form.
+// because a node rejects an invalid request without a kind.
 func mayBeFromGateway(err error) bool {
 	e, ok := errors.AsType[*Error](err)
 	return ok && !temporary(err) && e.Kind == "" && e.Status > http.StatusBadRequest
@@ -315,11 +303,6 @@ func mayBeFromGateway(err error) bool {
 // process runs the handler for one delivery and settles it.
 func (r *consumerRun) process(d *Delivery) {
 	l := r.keep(d)
-	if d.legacy && r.LeaseFor > 0 {
-		r.leaseForIgnored.Do(func() {
-			r.reportLater(nil, errors.New("the queue's lease timeout applies instead of the worker's until every node is upgraded"))
-		})
-	}
 	l.awaitConfirmation()
 	if l.lost() {
 		l.close()
@@ -371,21 +354,10 @@ func (r *consumerRun) process(d *Delivery) {
 func (r *consumerRun) retry(l *keptLease, d *Delivery, err error) {
 	nack := Settle{Op: OpNack, Reason: failureReason(err)}
 	delay, own := r.backoff(d, err)
-	if !d.legacy {
-		if own || !d.queueBackoff {
-			nack.Backoff = &delay
-		}
-		l.settle(nack)
-		return
+	if own || !d.queueBackoff {
+		nack.Backoff = &delay
 	}
-	// A cluster that runs an older release cannot delay a nack, so the consumer keeps the message leased
-	// during the backoff and nacks it afterwards.
-	r.held <- struct{}{}
-	r.tasks.Go(func() {
-		sleep(r.receiving, delay)
-		l.settle(nack)
-		<-r.held
-	})
+	l.settle(nack)
 }
 
 func (c *Consumer) report(d *Delivery, err error) {

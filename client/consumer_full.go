@@ -19,7 +19,7 @@ func (c *Client) noteNoRoom(ctx context.Context, lease string, err *Error) {
 	}
 }
 
-// postpone returns a message without counting a retry. If that fails, as on an older cluster, it releases the message.
+// postpone returns a message without counting a retry. If that fails, it releases the message.
 func (r *consumerRun) postpone(l *keptLease, reason string) {
 	sleep(r.receiving, fullPause)
 	ctx, cancel := context.WithTimeout(l.ctx, failoverAfter)

@@ -276,12 +276,12 @@ func TestLeaseIsGone(t *testing.T) {
 }
 
 // Under a rate limit, the number of receives must grow with the number of messages, and not with the
-// number of workers. This must hold even for an older server, which rejects a rate-limited receive instead
-// of holding it until the limit allows a delivery.
+// number of workers. This must hold even if a proxy drops the Prefer header, so that the server rejects a
+// rate-limited receive instead of holding it until the limit allows a delivery.
 func TestIdleWorkersCostNothing(t *testing.T) {
 	t.Parallel()
 	const messages, workers = 30, 100
-	for name, waits := range map[string]bool{"current": true, "7edd4ac": false} {
+	for name, waits := range map[string]bool{"held": true, "rejected": false} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := newSpool(t, address, client.Settings{RecvRateLimit: &client.RateLimit{IntervalMicros: 30_000, Burst: 1}})

@@ -18,7 +18,7 @@ type Cause struct {
 // ExplainedQueue is a queue with the reasons why its messages wait.
 type ExplainedQueue struct {
 	QueueCounts
-	Causes []Cause `json:"causes"` // nil if the server cannot tell, as one of 0.9.0 or earlier
+	Causes []Cause `json:"causes"` // nil if the server cannot tell
 }
 
 // ExplainQueue is like [Client.QueueCounts], and also says why the queue's messages wait.
@@ -35,7 +35,7 @@ type SearchPage struct {
 
 // SearchMessages is like [Client.Messages] for the messages whose payloads contain the text. ASCII letters match in
 // either case. One call reads a limited number of payloads, so continue after Next until that is empty. It needs the
-// read scope, the peek or receive scope, and a server newer than 0.9.0.
+// read scope, and the peek or receive scope.
 func (c *Client) SearchMessages(ctx context.Context, queue, text string, l MessageList) (SearchPage, error) {
 	search := call{method: http.MethodPost, path: c.queuePath(queue) + "/search", query: l.query()}
 	return fetch[SearchPage](ctx, c, search.withJSON(map[string]string{"text": text}))

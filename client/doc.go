@@ -7,12 +7,11 @@
 //   - A request that could take effect twice, such as a send without a key, is retried only if it
 //     certainly had no effect.
 //   - A retried receive returns the same leases, and a retried settlement (such as an ack or a nack)
-//     reports the original result, if the cluster supports that.
+//     reports the original result.
 //   - Every error says whether the requested change may have taken effect: see [Outcome].
 //
 // A [Client] fails over to another node when one fails. A [Consumer] receives messages, renews their
 // leases while a handler runs, and settles them.
 //
-// This is the package for applications. A program that embeds a node also uses cluster, httpapi and the
-// commands of fsm. The module's other packages stay compatible, but are parts of the server or of its tests.
+// This is the only package of the module whose API stays compatible. The others are parts of the server or of its tests.
 package client

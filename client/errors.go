@@ -201,9 +201,6 @@ func responseError(a *response, change bool) *Error {
 		return e
 	}
 	e.Kind, e.Message, e.Details = body.Kind, body.Message, body.Details
-	if e.Status == http.StatusNotFound && e.Kind == "" { // The node does not know the path.
-		e.Message += " If the API address is correct, the node may be too old for this request."
-	}
 	return e
 }
 

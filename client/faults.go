@@ -40,7 +40,7 @@ type FaultState struct {
 	Items        []FaultRule `json:"items"`
 	PendingSends int         `json:"pendingSends"`     // sends that the server is delaying or executing now
 	Injector     string      `json:"injector"`         // the id of the server's set of rules; nodes that share one set report the same id
-	NextID       string      `json:"nextId,omitempty"` // the id that the next rule gets; empty if the server is too old to accept an id
+	NextID       string      `json:"nextId,omitempty"` // the id that the next rule gets
 }
 
 const faultsPath = "/faults"

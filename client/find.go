@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"net/url"
 	"time"
@@ -64,13 +63,8 @@ type Lookup struct {
 
 // FindTrail searches the spool for a message, follows it through its moves, and says how it ended. A search
 // by stable id returns only the current place of a stored message; search for its FirstID to get the rest.
-// An older cluster reports only what [Client.Find] and [Client.FindKey] do.
 func (c *Client) FindTrail(ctx context.Context, l Lookup) (Trail, error) {
-	trail, err := fetch[Trail](ctx, c, c.searchCall("/trail", l))
-	if e, ok := errors.AsType[*Error](err); ok && e.lacksRoute() {
-		trail.Items, err = c.find(ctx, l)
-	}
-	return trail, err
+	return fetch[Trail](ctx, c, c.searchCall("/trail", l))
 }
 
 // Find looks up a message by id. It returns at most one result. To follow the message's moves, use
@@ -101,6 +95,3 @@ func (c *Client) searchCall(route string, l Lookup) call {
 	(&Message{Key: l.Key, KeyHash: l.KeyHash}).setDedup(k.header)
 	return k
 }
-
-// lacksRoute reports whether the node does not know the request's path, as an older one may not.
-func (e *Error) lacksRoute() bool { return e.Status == http.StatusNotFound && e.Kind == "" }

@@ -21,7 +21,7 @@ type Key struct {
 	LastUsedAt time.Time `json:"lastUsedAt"` // accurate to the hour; zero if the key was never used
 }
 
-// keyJSON is a [Key] as the API writes it, with the scopes that earlier clients do not know in a separate field.
+// keyJSON is a [Key] as the API writes it, with the scope peek in a separate field.
 type keyJSON struct {
 	Key
 	ExtraScopes []string `json:"extraScopes"`

@@ -106,8 +106,7 @@ func (s *shortcut) failed(address string) {
 	}
 }
 
-// noteLeader records whether the node that accepted a write is the leader. Older servers do not report
-// that.
+// noteLeader records whether the node that accepted a write is the leader.
 func (c *Client) noteLeader(address string, header http.Header) {
 	s := &c.shortcut
 	s.mu.Lock()

@@ -160,8 +160,8 @@ func (l *keptLease) settle(s Settle) {
 	case !leaseGone(err):
 		l.run.report(l.delivery, err)
 	// Do not report a lost lease if the server rejected the lease token as stale after an earlier attempt had
-	// an unknown outcome. The earlier attempt probably succeeded and ended the lease. A cluster that does not
-	// recognize repeated requests then rejects the retry as stale.
+	// an unknown outcome. The earlier attempt probably succeeded and ended the lease. The cluster rejects
+	// the retry as stale once it has forgotten that result.
 	case !errors.Is(err, Unknown) || !errors.Is(err, StaleToken):
 		l.run.report(l.delivery, fmt.Errorf("%w: %w", ErrLeaseLost, err))
 	}

@@ -54,7 +54,6 @@ func (c *Client) watchUpload(ctx context.Context, node string, k call, req *http
 			if at := written.Load(); at == nil || time.Since(*at) < pause/2 || time.Since(*at) > k.buffered {
 				continue
 			}
-			// An older node responds with 404.
 			if _, err := c.roundTrip(ctx, node, probeCall(k.timeout)); err == nil || err.Status != 0 && err.Status < 500 {
 				stall.restart()
 			}

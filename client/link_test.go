@@ -17,7 +17,7 @@ import (
 // slowNode accepts sends in virtual time. Buffers take each body at once, and pass it on at a fixed rate.
 type slowNode struct {
 	rate      int           // in bytes per second
-	bodyLimit time.Duration // if set, a body that takes longer gets 408, as from an older node
+	bodyLimit time.Duration // if set, a body that takes longer gets 408, as from a proxy
 	hung      bool
 	stored    []byte // the last byte of each item of a batch
 }
@@ -93,7 +93,7 @@ func TestBatchesShrinkToFitTheLink(t *testing.T) {
 		node    slowNode
 		timeout time.Duration
 	}{
-		"the node's limit":   {node: slowNode{rate: 5000, bodyLimit: 30 * time.Second}},
+		"a proxy's limit":    {node: slowNode{rate: 5000, bodyLimit: 30 * time.Second}},
 		"the client's limit": {node: slowNode{rate: 50_000}, timeout: 2 * time.Second},
 	} {
 		synctest.Test(t, func(t *testing.T) {

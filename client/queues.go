@@ -111,8 +111,7 @@ type SQSQueue struct {
 	Tags       map[string]string `json:"tags,omitempty"`
 }
 
-// Counts extends [Stats] with timestamps and consumer activity. A field is zero if the server's release
-// predates it.
+// Counts extends [Stats] with timestamps and consumer activity.
 type Counts struct {
 	Stats
 	OldestCreatedAt time.Time `json:"oldestCreatedAt"` // when the oldest message was created; zero if the queue is empty

@@ -16,7 +16,7 @@ import (
 type Delivery struct {
 	ID             string
 	Retries        int
-	CreatedAt      time.Time // zero in a batch from an older server
+	CreatedAt      time.Time
 	Lease          string
 	LeaseExpiresAt time.Time // by the server's clock; zero if the lease never expires
 	Payload        []byte
@@ -24,7 +24,7 @@ type Delivery struct {
 	Metadata
 
 	// FirstID and FirstCreatedAt are the id and creation time from the message's first send. They are zero if
-	// the message has never moved, or if it last moved before the cluster supported them.
+	// the message has never moved, or if its last move did not record them.
 	FirstID        string    `json:",omitempty"`
 	FirstCreatedAt time.Time `json:",omitzero"`
 
@@ -33,12 +33,11 @@ type Delivery struct {
 	// Only a [Consumer] sets the following fields.
 	end          time.Time     // when the lease expires, by this process's clock; zero if it never does
 	age          time.Duration // how long the response may have waited in a buffer, and so how much earlier the lease may end
-	legacy       bool          // whether the message came from a cluster that is too old to support [ReceiveOptions.Key]
 	queueBackoff bool          // whether the queue has its own retry backoff
 }
 
 // ErrNoStableID is the error of [Delivery.StableID].
-var ErrNoStableID = errors.New("the message came without a stable id; upgrade every node of the cluster")
+var ErrNoStableID = errors.New("the message came without a stable id")
 
 // StableID returns the UUID that the message keeps through retries, dead-lettering, redrives, moves and
 // restores. Use it to recognize work that is already done. If the server sent none, StableID returns
@@ -65,15 +64,12 @@ type ReceiveOptions struct {
 
 	// Key is the receive key, for programs that retry receives themselves. Repeating a receive with the same
 	// key returns the same leases. Generate the key with [crypto/rand.Text]. Reuse it until a receive returns
-	// messages or [ReceiveKeySpent], or until you call [Client.AbandonReceive]. The key has no effect on a
-	// cluster that does not support receive keys. If Key is empty, the client manages the key.
+	// messages or [ReceiveKeySpent], or until you call [Client.AbandonReceive]. If Key is empty, the
+	// client manages the key.
 	Key string
 }
 
 func (o ReceiveOptions) check() error {
-	// Validate the receive key, which makes a receive safe to retry, before sending it. The server rejects an
-	// invalid key with status 400, but an older server that does not support receive keys responds with 400
-	// too. The client would therefore mistake an invalid key for a lack of support.
 	blank := o.Key != "" && strings.Trim(o.Key, " ") == ""
 	if blank || len(o.Key) > maxReceiveKey || strings.ContainsFunc(o.Key, func(r rune) bool { return r < ' ' || r > '~' }) {
 		return errors.New("the receive key must be 1 to 256 printable ASCII characters, and not only spaces")
@@ -131,10 +127,10 @@ func (c *Client) receive(ctx context.Context, k call) (deliveries []*Delivery, a
 	return deliveries, a, nil
 }
 
-// leasedUnder repeats a receive without its payloads. An older node rejects that as [unsupported].
+// leasedUnder repeats a receive without its payloads.
 func (c *Client) leasedUnder(ctx context.Context, queue, key string) ([]*Delivery, error) {
 	k := c.receiveBatchCall(queue, 1, ReceiveOptions{}).keyed(key)
-	k.fallback, k.receivesFrom = nil, ""
+	k.receivesFrom = ""
 	k.query.Set("leasesOnly", "true")
 	deliveries, _, err := c.receive(ctx, k)
 	return deliveries, err
@@ -144,13 +140,7 @@ func (c *Client) leasedUnder(ctx context.Context, queue, key string) ([]*Deliver
 // learn their leases. Call it when you give up on a receive whose outcome is unknown. Otherwise, any
 // messages from that receive stay leased until their leases expire.
 func (c *Client) AbandonReceive(ctx context.Context, queue, key string) error {
-	if c.isLegacy() {
-		return nil // The client sends receives without idempotency keys to an older cluster, so there is nothing to abandon.
-	}
 	deliveries, err := c.leasedUnder(ctx, queue, key)
-	if e, _ := errors.AsType[*Error](err); unsupported(e) {
-		deliveries, err = c.ReceiveBatchWith(ctx, queue, 1, ReceiveOptions{Key: key})
-	}
 	if err != nil && !errors.Is(err, ReceiveKeySpent) && !errors.Is(err, RateLimited) {
 		return err
 	}
@@ -215,7 +205,20 @@ func (c *Client) receiveBatchCall(queue string, max int, o ReceiveOptions) call 
 	return k
 }
 
-const paramLeaseSeconds = "leaseSeconds"
+// keyed returns the receive request k with an idempotency key added, so that a retry gets the same
+// messages. If key is empty, it returns k unchanged.
+func (k call) keyed(key string) call {
+	if key != "" {
+		k.query.Set(paramReceiveKey, key)
+		k.timeout = 0
+	}
+	return k
+}
+
+const (
+	paramReceiveKey   = "receiveKey"
+	paramLeaseSeconds = "leaseSeconds"
+)
 
 var errNegativeLease = errors.New("the lease length must not be negative")
 
@@ -227,12 +230,12 @@ func setLeaseFor(q url.Values, leaseFor time.Duration) {
 
 // receiveOne receives at most one message.
 func (c *Client) receiveOne(ctx context.Context, queue string, k call) (*Delivery, error) {
-	deliveries, a, err := c.receive(ctx, k)
+	deliveries, _, err := c.receive(ctx, k)
 	if len(deliveries) == 0 {
 		return nil, err
 	}
 	d := deliveries[0]
-	if key := k.query.Get(paramReceiveKey); d.AttributesOmitted && key != "" && !a.legacy {
+	if key := k.query.Get(paramReceiveKey); d.AttributesOmitted && key != "" {
 		if err := c.fetchAttributes(ctx, queue, key, d); err != nil {
 			return nil, err
 		}
@@ -288,31 +291,21 @@ func (a *response) instant(header string) time.Time {
 	return at
 }
 
-// These are the minimum and the maximum length of a lease that expires.
-const (
-	shortestLease = time.Second
-	longestLease  = 365 * 24 * time.Hour
-)
+// longestLease is the maximum length of a lease that expires.
+const longestLease = 365 * 24 * time.Hour
 
-// remaining returns the remaining time of the lease in a response. Older servers omit it, or send a wrong
-// value of several decades just after they restart.
-func (a *response) remaining() (left time.Duration, known bool) {
+// remaining returns the remaining time of the lease in a response, unless that lease never expires.
+func (a *response) remaining() (left time.Duration, expires bool) {
 	ms, err := strconv.ParseInt(a.header.Get(headerRemaining), 10, 64)
-	return time.Duration(ms) * time.Millisecond, err == nil && ms <= longestLease.Milliseconds()
+	return time.Duration(ms) * time.Millisecond, err == nil
 }
 
-// localEnd converts the expiry of the lease in a response to this process's clock. If the server did not say
-// how much time remains, localEnd estimates it from the Date header.
+// localEnd converts the expiry of a lease in a response to this process's clock. The result is zero if the lease
+// never expires.
 func (a *response) localEnd(at time.Time) time.Time {
-	if at.IsZero() {
-		return at
+	left, expires := a.remaining()
+	if at.IsZero() || !expires {
+		return time.Time{}
 	}
-	if left, known := a.remaining(); known {
-		return a.began.Add(left)
-	}
-	now, err := http.ParseTime(a.header.Get("Date"))
-	if err != nil {
-		now = a.began
-	}
-	return a.began.Add(max(at.Sub(now), shortestLease))
+	return a.began.Add(left)
 }

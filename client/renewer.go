@@ -53,8 +53,8 @@ func (c *Client) renewAll(ctx context.Context, leases []string, leaseFor time.Du
 // called. It records the renewals in the response, of which it needs only the headers. It makes no request
 // unless the download lasts for a third of the lease.
 func (c *Client) keepDuringDownload(ctx context.Context, k call, a *response) (stop func()) {
-	left, known := a.remaining()
-	if !known {
+	left, expires := a.remaining()
+	if !expires {
 		return func() {}
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -185,9 +185,6 @@ func (n *renewer) renewDue(ctx context.Context) {
 	ctx, cancel := context.WithDeadline(ctx, lastEnd)
 	defer cancel()
 	c, leaseFor := due[0].client, min(due[0].run.LeaseFor, longestLease)
-	if c.isLegacy() {
-		leaseFor = 0
-	}
 	for i, r := range c.renewAll(ctx, tokens, leaseFor) {
 		n.record(due[i], r, now)
 	}

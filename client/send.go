@@ -71,7 +71,7 @@ type Message struct {
 	// Traceparent is the sender's trace context in the W3C format, as OpenTelemetry propagators write it.
 	// Receivers get it with the message. If it is empty and an instrumented Transport sets the traceparent
 	// header, the message gets that header's value. The server ignores a malformed value, as the W3C standard
-	// requires. Nodes of the first release reject a batch that uses this field.
+	// requires.
 	Traceparent string
 
 	Delay  time.Duration // how long the message stays invisible, rounded up to whole seconds
@@ -98,8 +98,8 @@ type Message struct {
 	Priority int
 
 	// Provenance is the opaque field of that name from "spoolraft export". It gives the copy of a message the topic,
-	// the SNS notification and the SQS fields of its original. It needs the admin scope and a server newer than
-	// 0.8.0, and works only in sends and publishes without an ack.
+	// the SNS notification and the SQS fields of its original. It needs the admin scope, and works
+	// only in sends and publishes without an ack.
 	Provenance []byte `json:",omitempty"`
 }
 

@@ -39,7 +39,7 @@ type Settle struct {
 	// overrides the queue's retry backoff, even if it points to zero.
 	Backoff *time.Duration
 	// Reason says why an OpNack or OpFail was necessary. Its first 256 bytes are stored
-	// with the message, if the cluster supports failure reasons.
+	// with the message.
 	Reason string
 	// LeaseFor is how long the lease lasts after an OpRenew. Zero selects the queue's lease
 	// timeout.
@@ -107,11 +107,10 @@ func (c *Client) Release(ctx context.Context, lease string, delay time.Duration)
 
 // Postpone is like [Client.Release], for work that was attempted and refused through no fault of the message.
 // The message keeps the reason, and the delay does not restart its retention. If that ends, the message moves to
-// the dead-letter queue, if there is one. Until every node of the cluster supports postponing,
-// the request is refused at once and the lease continues.
+// the dead-letter queue, if there is one.
 func (c *Client) Postpone(ctx context.Context, lease string, delay time.Duration, reason string) error {
 	k := c.settleCall(Settle{Lease: lease, Op: OpRelease, Delay: delay, Reason: reason})
-	k.path, k.fallback, k.ownFallback = c.inSpool("/postpone"), nil, true
+	k.path = c.inSpool("/postpone")
 	end := c.beginSettlement(ctx, lease, OpRelease)
 	_, err := c.do(ctx, k)
 	end(err == nil)
@@ -136,7 +135,6 @@ func (c *Client) settleCall(s Settle) call {
 		k.header.Set(headerDelay, strconv.FormatInt(seconds, 10))
 	}
 	if s.Reason != "" {
-		k = k.withFallback()
 		k.header.Set(headerReason, url.PathEscape(truncateReason(s.Reason)))
 	}
 	if s.Op != OpRenew {

@@ -103,7 +103,7 @@ func (q *settler) send(p *pace, request *sharedSettle) {
 // metrics and the server's fault injection rules can see which operation it is.
 func (c *Client) attemptSettles(ctx context.Context, p *pace, settles []Settle) []itemOutcome {
 	if len(settles) == 1 {
-		_, err := c.attemptOrFallback(ctx, p, c.settleCall(settles[0]))
+		_, err := c.attempt(ctx, p, c.settleCall(settles[0]))
 		return []itemOutcome{{err: err}}
 	}
 	outcomes, refused := c.attemptBatch(ctx, p, c.settleBatch(settles), indexes(len(settles)))

@@ -15,7 +15,6 @@ import (
 // states:
 //
 //   - "true" or "false": the leader or a follower. The node sends this value in its Spooler-Leader header.
-//   - "": a node of an older version, which sends no such header.
 //   - "hung": a node that never responds.
 //   - "stuck": a leader that responds only to probes, the HEAD requests with which the client searches for
 //     the leader.
@@ -45,7 +44,7 @@ func (s *scriptedNodes) RoundTrip(r *http.Request) (*http.Response, error) {
 		w.Header().Set("Retry-After", "1")
 		w.WriteHeader(http.StatusServiceUnavailable)
 		_, _ = w.WriteString(`{"message":"No leader."}`)
-	case state != "":
+	default:
 		w.Header().Set(headerLeader, strings.Replace(state, "stuck", "true", 1))
 	}
 	return w.Result(), nil
@@ -83,8 +82,6 @@ func TestLeaderSearch(t *testing.T) {
 		{name: "at a follower", states: thirdLeads, writes: "aaaccc", probes: 2},
 		{name: "turned off", states: thirdLeads, config: Config{IgnoreLeader: true}, writes: "aaaaaa"},
 		{name: "a hung node delays nothing", states: [3]string{"false", "hung", "true"}, writes: "aaaccc", probes: 2},
-		{name: "older servers", writes: "aaaaaa"},
-		{name: "an older leader", states: [3]string{"false", "false", ""}, writes: "aaaaaa", probes: 2},
 		{name: "searches back off", states: [3]string{"false", "false", "false"}, every: time.Second, writes: strings.Repeat("a", 33), probes: 2 * 5},
 		{name: "a stuck leader is avoided for a while", states: [3]string{"false", "stuck", "false"}, every: 10 * time.Second, writes: "aaa" + "baaaa" + "ba", probes: 7},
 		{name: "fault rules pin the node", states: thirdLeads, writes: "aaaaaa", prepare: func(c *Client) {

@@ -18,9 +18,8 @@ const maxReceives = 4
 // messages and not on the number of slots. A receive that gets messages raises the limit by one, and an
 // empty receive halves it.
 type slots struct {
-	client *Client
-	total  int
-	batch  *batchLimit // starts at one message, whose download shows how many the link can carry
+	total int
+	batch *batchLimit // starts at one message, whose download shows how many the link can carry
 
 	mu       sync.Mutex
 	changed  sync.Cond
@@ -30,22 +29,10 @@ type slots struct {
 	limited  bool // whether the latest receive hit the rate limit
 }
 
-func newSlots(c *Client, total int) *slots {
-	s := &slots{client: c, total: total, batch: newBatchLimit(1, 1, maxBatchItems), free: total, window: 1}
+func newSlots(total int) *slots {
+	s := &slots{total: total, batch: newBatchLimit(1, 1, maxBatchItems), free: total, window: 1}
 	s.changed.L = &s.mu
 	return s
-}
-
-// limits returns how many messages one receive may request, and how many receives may run at a time.
-//
-// If the cluster runs an older release, each receive requests only one message. Such a cluster cannot
-// return the same messages when a receive is retried after a lost response. Their leases would expire, and
-// every message in the lost batch would use up a retry. [consumerRun.poll] gives a second reason.
-func (s *slots) limits() (messages, receives int) {
-	if s.client.isLegacy() {
-		return 1, s.total
-	}
-	return s.batch.get(), maxReceives
 }
 
 // beginReceive waits until a receive may start, and takes free slots for it. Each slot lets the receive
@@ -65,8 +52,7 @@ func (s *slots) beginReceive(ctx context.Context) int {
 	if ctx.Err() != nil {
 		return 0
 	}
-	messages, _ := s.limits()
-	taken := min(s.free, messages)
+	taken := min(s.free, s.batch.get())
 	s.free -= taken
 	s.receives++
 	return taken
@@ -77,13 +63,13 @@ func (s *slots) beginReceive(ctx context.Context) int {
 func (s *slots) endReceive(taken, filled int, limited bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	switch _, receives := s.limits(); {
+	switch {
 	case filled == 0:
 		s.window = max(s.window/2, 1)
 	// Allow one more concurrent receive, unless the previous receive hit the rate limit. Under a rate limit,
 	// getting a message does not show that additional receives would get any.
 	case !s.limited:
-		s.window = min(s.window+1, receives)
+		s.window = min(s.window+1, maxReceives)
 	}
 	s.limited = limited
 	s.free += taken - filled

@@ -61,8 +61,5 @@ func startTestServer() (url string, stdin io.Closer, err error) {
 		return strings.TrimSpace(line), stdin, nil
 	}
 	_, _ = cmd.Process.Kill(), cmd.Wait() // Its output says more than its exit status.
-	if line != "" {
-		return "", nil, fmt.Errorf("%s is too old to serve tests; install the version of this client", binary)
-	}
 	return "", nil, fmt.Errorf("%s did not start: %s", binary, &stderr)
 }

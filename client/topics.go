@@ -139,7 +139,7 @@ func (c *Client) CreateTopic(ctx context.Context, topic string, s TopicSettings)
 }
 
 // CreateTopicWith is like [Client.CreateTopic], but a new topic appears together with its subscriptions, by queue, so that
-// no publish misses one. A topic that exists keeps its own. Nodes before 0.9.0 refuse the request.
+// no publish misses one. A topic that exists keeps its own.
 func (c *Client) CreateTopicWith(ctx context.Context, topic string, s TopicSettings, subscriptions map[string]SubscribeOptions) (Topic, error) {
 	body := struct {
 		TopicSettings

@@ -3,9 +3,6 @@ package client_test
 import (
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
-	"net/http/httptest"
 	"reflect"
 	"testing"
 	"time"
@@ -88,24 +85,6 @@ func TestFindFollowsNoMoveAndNoPublish(t *testing.T) {
 		if found := value(c.Find(ctx, id)); len(found) > 0 {
 			t.Errorf("%s finds %+v", id, found)
 		}
-	}
-}
-
-func TestFindTrailFallsBackAtAnOlderNode(t *testing.T) {
-	t.Parallel()
-	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Content-Type", "application/json")
-		if r.URL.Path != "/v1/spools/default/messages" {
-			w.WriteHeader(http.StatusNotFound)
-			_, _ = io.WriteString(w, `{"message": "This path does not exist."}`)
-			return
-		}
-		_, _ = io.WriteString(w, `{"items": [{"queue": "q", "id": "1-1", "state": "gone"}]}`)
-	}))
-	defer node.Close()
-	c := value(client.New(client.Config{Nodes: []string{node.URL}, Key: "test"}))
-	if trail, err := c.FindTrail(t.Context(), client.Lookup{ID: "1-1"}); err != nil || len(trail.Items) != 1 {
-		t.Errorf("%+v, %v", trail, err)
 	}
 }
 

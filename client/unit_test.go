@@ -111,18 +111,13 @@ func TestRetryPausesHaveJitter(t *testing.T) {
 }
 
 // The client takes the remaining lease time from the header that states it as a duration, so the result
-// does not depend on the responding node's clock. Without that header, the client estimates the time, and
-// the estimate must not be less than the shortest possible lease.
+// does not depend on the responding node's clock.
 func TestRemainingLeaseTime(t *testing.T) {
 	ends := time.Now().Add(5 * time.Second)
 	for _, clock := range []time.Duration{-time.Hour, time.Hour} {
 		a := response{header: http.Header{"Date": {ends.Add(clock).UTC().Format(http.TimeFormat)}, headerExpires: {ends.Format(time.RFC3339)}, headerRemaining: {"5000"}}}
 		if left := a.localEnd(ends).Sub(a.began); left != 5*time.Second {
 			t.Errorf("with a clock that is off by %v: %v are left", clock, left)
-		}
-		a.header.Del(headerRemaining)
-		if left := a.localEnd(ends).Sub(a.began); left < shortestLease {
-			t.Errorf("with a clock that is off by %v, and no word of the server: %v are left", clock, left)
 		}
 	}
 }

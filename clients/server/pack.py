@@ -74,11 +74,19 @@ def write_wheel(directory: Path, version: str, tags: str, binary: bytes) -> None
             wheel.writestr(entry, data, zipfile.ZIP_DEFLATED, COMPRESSION)
 
 
-def write_npm(directory: Path, version: str, name: str, files: dict[str, bytes], **fields: object) -> None:
-    common = {"name": name, "version": version, "description": SUMMARY, "homepage": HOMEPAGE, "license": "Apache-2.0"}
-    files = {"package.json": lines(json.dumps({**common, **fields}, indent=2)), "LICENSE": LICENSE, **files}
+def write_npm(directory: Path, version: str, files: dict[str, bytes]) -> None:
+    manifest = {
+        "name": NAME,
+        "version": version,
+        "description": SUMMARY,
+        "homepage": HOMEPAGE,
+        "license": "Apache-2.0",
+        "bin": {"spoolraft": "cli.js"},
+        "preferUnplugged": True,
+    }
+    files = {"package.json": lines(json.dumps(manifest, indent=2)), "LICENSE": LICENSE, **files}
     with (
-        gzip.GzipFile(directory / f"{name}-{version}.tgz", "wb", COMPRESSION, mtime=0) as compressed,
+        gzip.GzipFile(directory / f"{NAME}-{version}.tgz", "wb", COMPRESSION, mtime=0) as compressed,
         tarfile.open(fileobj=compressed, mode="w") as archive,
     ):
         for path, data in files.items():
@@ -94,12 +102,10 @@ def pack(version: str, directory: Path) -> None:
             continue
         binary = binaries[f"bin/{npm_platform}/spoolraft"] = path.read_bytes()
         write_wheel(directory, version, wheel_tags, binary)
-        # Installation scripts that were written for an earlier release name this archive too.
-        write_npm(directory, version, f"{NAME}-{npm_platform}", {"bin/spoolraft": binary}, preferUnplugged=True)
     if not binaries:
         sys.exit(f"Nothing was packed, because {directory} has no binary such as spoolraft-linux-amd64.")
     scripts = {path.name: path.read_bytes() for path in sorted(HERE.glob("npm/*.js"))}
-    write_npm(directory, version, NAME, scripts | binaries, bin={"spoolraft": "cli.js"}, preferUnplugged=True)
+    write_npm(directory, version, scripts | binaries)
 
 
 if __name__ == "__main__":

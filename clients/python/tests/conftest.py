@@ -48,7 +48,6 @@ class Spool:
 
     nodes: list[str]
     name: str
-    legacy: bool
 
     def __post_init__(self) -> None:
         self.client = self.connect()
@@ -194,12 +193,7 @@ def released_cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[
 
 @pytest.fixture
 def spool(cluster: list[str]) -> Spool:
-    return Spool(cluster, f"spool-{next(_spools)}", legacy=False)
-
-
-@pytest.fixture(params=["cluster", "released_cluster"])
-def any_spool(request: pytest.FixtureRequest) -> Spool:
-    return Spool(request.getfixturevalue(request.param), f"spool-{next(_spools)}", request.param != "cluster")
+    return Spool(cluster, f"spool-{next(_spools)}")
 
 
 def need(tool: str) -> str:

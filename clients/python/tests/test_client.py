@@ -19,27 +19,27 @@ TRACE = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"
 
 def drain(spool: Spool) -> list[bytes]:
     payloads = []
-    while deliveries := spool.client.receive_batch("q", 1000, wait=0, per_group=1 if spool.legacy else 1000):
+    while deliveries := spool.client.receive_batch("q", 1000, wait=0, per_group=1000):
         payloads += [d.payload for d in deliveries]
         spool.client.settle_batch(Settlement(d) for d in deliveries)
     return payloads
 
 
 @pytest.mark.parametrize("payload", [b"", b"\x00\xff\n", "é\r\n\U0001f4a1"])
-def test_a_message_is_stored_once_and_unchanged(any_spool: Spool, payload: bytes | str) -> None:
-    client = any_spool.client
+def test_a_message_is_stored_once_and_unchanged(spool: Spool, payload: bytes | str) -> None:
+    client = spool.client
     first = client.send("q", payload, dedup_key=" order-1 ", traceparent=TRACE)
     assert not first.duplicate
     assert client.send_batch("q", [Message("other", " order-1 ")]) == [spoolraft.Sent(first.id, duplicate=True)]
-    delivery = any_spool.receive()
+    delivery = spool.receive()
     assert (delivery.id, delivery.payload, delivery.traceparent) == (first.id, Message(payload).body, TRACE)
     client.renew(delivery)
     client.ack(delivery)
     assert client.receive("q", wait=0) is None
 
 
-def test_every_settlement(any_spool: Spool) -> None:
-    client = any_spool.client
+def test_every_settlement(spool: Spool) -> None:
+    client = spool.client
     client.send_batch(
         "q", [Message("a"), Message("b"), Message("c"), Message("d"), Message("e"), Message("f", delay=600)]
     )
@@ -49,23 +49,23 @@ def test_every_settlement(any_spool: Spool) -> None:
     client.fail(c, reason="invalid")
     client.discard(d)
     client.settle_batch([Settlement(e, "fail", reason="\ud800 batch")])
-    listed = any_spool.messages()
+    listed = spool.messages()
     states = [(m["state"], m["retries"]) for m in listed]
     assert states == [("visible", 1), ("delayed", 0), ("failed", 0), ("failed", 0), ("delayed", 0)]
     reasons = [("100% broken + é\n" * 100).encode()[:256].decode(), None, "invalid", "? batch", None]
-    assert [m.get("reason") for m in listed] == ([None] * 5 if any_spool.legacy else reasons)
+    assert [m.get("reason") for m in listed] == reasons
 
 
-def test_keyed_sends_survive_faults(any_spool: Spool) -> None:
+def test_keyed_sends_survive_faults(spool: Spool) -> None:
     for operation in ("send", "send_batch"):
         for fault in ("drop", "cut", "reset", "500", "502"):
-            any_spool.fault(fault, operation, count=1)
+            spool.fault(fault, operation, count=1)
     keys = [f"order-{n}" for n in range(2100)]
-    assert any_spool.client.send("q", keys[0], dedup_key=keys[0]).duplicate
-    sent = any_spool.client.send_batch("q", (Message(key, key) for key in keys))
+    assert spool.client.send("q", keys[0], dedup_key=keys[0]).duplicate
+    sent = spool.client.send_batch("q", (Message(key, key) for key in keys))
     assert len({s.id for s in sent}) == len(keys)
-    assert any_spool.injected() == 10
-    assert Counter(drain(any_spool)) == Counter(key.encode() for key in keys)
+    assert spool.injected() == 10
+    assert Counter(drain(spool)) == Counter(key.encode() for key in keys)
 
 
 def test_the_first_response_of_a_client_may_be_cut(spool: Spool) -> None:
@@ -110,14 +110,14 @@ def test_lost_responses_of_receives_and_settlements(spool: Spool) -> None:
     assert (spool.stats()["total"], spool.stats("bills")["total"]) == (0, 1)
 
 
-def test_a_stale_lease_says_what_is_known(any_spool: Spool) -> None:
-    any_spool.client.send("q", "a")
-    delivery = any_spool.receive()
-    any_spool.client.release(delivery)
-    any_spool.fault("500", "ack", when="before", count=1)
+def test_a_stale_lease_says_what_is_known(spool: Spool) -> None:
+    spool.client.send("q", "a")
+    delivery = spool.receive()
+    spool.client.release(delivery)
+    spool.fault("500", "ack", when="before", count=1)
     # Only a receipt can prove that the attempt with the lost response did nothing.
-    with pytest.raises(spoolraft.OutcomeUnknown if any_spool.legacy else spoolraft.Refused) as failure:
-        any_spool.client.ack(delivery)
+    with pytest.raises(spoolraft.Refused) as failure:
+        spool.client.ack(delivery)
     assert failure.value.kind == "stale_token"
 
 
@@ -148,20 +148,6 @@ def test_the_stored_messages_of_a_group_form_a_prefix(spool: Spool) -> None:
     kinds = [result.kind for result in failure.value.results if isinstance(result, spoolraft.Error)]
     assert kinds == ["payload_too_large", "predecessor_failed", "predecessor_failed"]
     assert Counter(drain(spool)) == {b"first": 1, b"other": 1000}
-
-
-def test_new_features_are_never_dropped_silently(released_cluster: list[str]) -> None:
-    spool = Spool(released_cluster, "features", legacy=True)
-    with pytest.raises(spoolraft.Refused):
-        spool.client.send("q", "a", group="g")
-    with pytest.raises(spoolraft.BatchError):
-        spool.client.send_batch("q", [Message("a", attributes={"a": "b"})])
-    with pytest.raises(spoolraft.Refused):
-        spool.client.receive("q", wait=0, lease=5)
-    spool.client.send("q", "a")
-    with pytest.raises(spoolraft.Refused):
-        spool.client.nack(spool.receive(), delay=5)
-    assert (spool.stats()["total"], spool.stats()["pending"]) == (1, 1)
 
 
 def test_a_rejection_has_a_kind_and_details(spool: Spool) -> None:
@@ -206,25 +192,25 @@ def test_a_fork_survives_a_lock_that_another_thread_holds(spool: Spool) -> None:
 
 
 @pytest.mark.parametrize("key", ["Bestellung für Jörg", "k" * 257])
-def test_any_text_is_a_deduplication_key(any_spool: Spool, key: str) -> None:
-    first = any_spool.client.send("q", "a", dedup_key=key)
-    again, other = any_spool.client.send_batch("q", [Message("a", key), Message("b", key + "2")])
+def test_any_text_is_a_deduplication_key(spool: Spool, key: str) -> None:
+    first = spool.client.send("q", "a", dedup_key=key)
+    again, other = spool.client.send_batch("q", [Message("a", key), Message("b", key + "2")])
     assert (again, other.duplicate) == (spoolraft.Sent(first.id, duplicate=True), False)
     headers = {"Authorization": "Bearer test", "Spooler-Dedup-Hash": hashlib.sha256(key.encode()).hexdigest()[:32]}
-    url = f"{any_spool.nodes[0]}/v1/spools/{any_spool.name}/queues/q/send"
+    url = f"{spool.nodes[0]}/v1/spools/{spool.name}/queues/q/send"
     assert urllib3.request("POST", url, headers=headers, timeout=60).status == 200  # as the CLI sends it
 
 
-def test_a_program_can_start_twice_and_clean_up(any_spool: Spool) -> None:
-    with any_spool.connect() as client:
+def test_a_program_can_start_twice_and_clean_up(spool: Spool) -> None:
+    with spool.connect() as client:
         for retries in (1, 2):
             assert client.create_queue("new", exist_ok=True, maxRetries=retries)["settings"]["maxRetries"] == retries
         assert client.create_queue("new", exist_ok=True)["settings"]["maxRetries"] == 2
         with pytest.raises(spoolraft.Refused, match="exist_ok"):
             client.create_queue("new")
         client.send_batch("new", [Message("a")] * 3000)
-        any_spool.receive("new")
-        assert (client.purge_queue("new"), any_spool.stats("new")["total"]) == (3000, 0)
+        spool.receive("new")
+        assert (client.purge_queue("new"), spool.stats("new")["total"]) == (3000, 0)
         client.delete_queue("new")
         client.delete_queue("new", missing_ok=True)
         with pytest.raises(spoolraft.Refused, match="queue_not_found"):
@@ -241,13 +227,13 @@ def test_the_timeout_of_a_call_limits_attempts_and_retries(spool: Spool) -> None
         client.send_batch("q", [Message("a")], timeout=0.2)
 
 
-def test_a_receive_waits_out_a_rate_limit_only_within_its_wait(any_spool: Spool) -> None:
-    client = any_spool.connect(retry_for=7200)
+def test_a_receive_waits_out_a_rate_limit_only_within_its_wait(spool: Spool) -> None:
+    client = spool.connect(retry_for=7200)
     client.send_batch("q", [Message("a")] * 4)
     client.update_queue("q", recvRateLimit={"intervalMicros": 3_600_000_000, "burst": 1})
     assert [client.receive("q", wait=0) is None for _ in range(2)] == [False, True]
     client.update_queue("q", recvRateLimit={"intervalMicros": 200_000, "burst": 1})
-    assert all(any_spool.connect(retry_for=0).receive("q", wait=60) for _ in range(2))
+    assert all(spool.connect(retry_for=0).receive("q", wait=60) for _ in range(2))
 
 
 def test_the_headers_of_a_pool_are_sent(spool: Spool) -> None:

@@ -41,15 +41,14 @@ def test_clients_reach_the_leader_from_every_node(spool: Spool) -> None:
         reach_leader(spool.nodes[first:] + spool.nodes[:first])
 
 
-def test_no_search_with_older_servers_or_if_turned_off(scripted: Callable[..., Scripted]) -> None:
-    for header, prefer in (({}, True), ({"Spooler-Leader": "false"}, False)):
-        first = scripted((201, {"Spooler-Message-Id": "1-1", **header}, b""))
-        second = scripted((500, {}, b""))
-        client = spoolraft.Client([first.url, second.url], "test", in_order=True, prefer_leader=prefer)
-        for _ in range(5):
-            client.send("q", "x")
-        finish_probes()
-        assert (len(first.paths), second.paths) == (5, [])
+def test_no_search_if_turned_off(scripted: Callable[..., Scripted]) -> None:
+    first = scripted((201, {"Spooler-Message-Id": "1-1", "Spooler-Leader": "false"}, b""))
+    second = scripted((500, {}, b""))
+    client = spoolraft.Client([first.url, second.url], "test", in_order=True, prefer_leader=False)
+    for _ in range(5):
+        client.send("q", "x")
+    finish_probes()
+    assert (len(first.paths), second.paths) == (5, [])
 
 
 def test_a_hung_node_does_not_delay_the_search() -> None:

@@ -79,29 +79,6 @@ def test_a_batch_stops_when_the_cluster_accepts_nothing(scripted: Callable[..., 
     assert len(server.paths) == 1
 
 
-def test_a_half_upgraded_cluster_gets_plain_settlements(scripted: Callable[..., Scripted]) -> None:
-    server = scripted(
-        items({"status": 503, "kind": "upgrade_pending", "retryAfterSeconds": 60}), items({"status": 204})
-    )
-    spoolraft.Client(server.url, "test").settle_batch([spoolraft.Settlement(spoolraft.Delivery("1-1", b"", "lease"))])
-    assert [path.partition("?")[2] for path in server.paths] == ["repeatable=true", ""]
-
-
-def test_a_rejected_feature_is_used_again_once_it_is_listed(
-    scripted: Callable[..., Scripted], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("spoolraft._transport.LEGACY_FOR", 0)
-    pending: Reply = (503, {"Retry-After": "60"}, b'{"message": "Upgrade.", "kind": "upgrade_pending"}')
-    acked: Reply = (204, {}, b"")
-    before, after = (200, {}, b'{"features": []}'), (200, {}, b'{"features": ["delivery"]}')
-    server = scripted(pending, acked, before, acked, after, acked)
-    client = spoolraft.Client(server.url, "test")
-    for _ in range(3):
-        client.ack(spoolraft.Delivery("1-1", b"", "lease"))
-    requests = [path.rpartition("/")[2] for path in server.paths]
-    assert requests == ["ack?repeatable=true", "ack", "features", "ack", "features", "ack?repeatable=true"]
-
-
 @pytest.mark.parametrize(
     "fields",
     [

@@ -74,17 +74,3 @@ def test_a_mistake_is_rejected_before_any_request(
     with pytest.raises(error, match=text):
         spoolraft.Client(server.url, "test").send("q", "x", **options)
     assert server.paths == []
-
-
-@pytest.mark.parametrize("options", [{"deliver_at": DUE}, {"priority": 1}])
-def test_no_option_is_dropped_for_an_older_cluster(released_cluster: list[str], options: dict[str, Any]) -> None:
-    spool = Spool(released_cluster, f"without-{next(iter(options))}", legacy=True)
-    client = spool.client
-    client.send("q", "plain", priority=0, deliver_at=None)
-    with pytest.raises(spoolraft.Refused):
-        client.send("q", "x", **options)
-    with pytest.raises(spoolraft.BatchError):
-        client.send_batch("q", [Message("x", **options)])
-    with pytest.raises(spoolraft.Refused):
-        client.ack_and_send(spool.receive(), "q", Message("x", **options))
-    assert (spool.stats()["addedTotal"], spool.stats()["ackedTotal"]) == (1, 0)

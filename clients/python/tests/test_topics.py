@@ -90,21 +90,3 @@ def test_one_tenant_is_listed_and_purged(spool: Spool) -> None:
         client.purge_queue("q", tenant="")
     assert client.purge_queue("q", tenant="b") == 2
     assert [d.tenant for d in client.receive_batch("q", 10)] == ["a"]
-
-
-def test_an_older_cluster_rejects_tenants_and_topics(released_cluster: list[str]) -> None:
-    spool = Spool(released_cluster, "without-topics", legacy=True)
-    client = spool.client
-    client.send("q", "x")
-    delivery = spool.receive()
-    for request in (
-        lambda: client.send("q", "x", tenant="a"),
-        lambda: client.purge_queue("q", tenant="a"),
-        lambda: client.publish("q", "x"),
-        lambda: client.ack_and_publish(delivery, "q", Message("x")),
-    ):
-        with pytest.raises(spoolraft.Refused):
-            request()
-    with pytest.raises(spoolraft.BatchError):
-        client.send_batch("q", [Message("x", tenant="a")])
-    assert (spool.stats()["total"], spool.stats()["pending"]) == (1, 1)

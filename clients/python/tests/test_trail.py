@@ -3,11 +3,10 @@
 import asyncio
 import inspect
 import pickle
-from collections.abc import Callable
 from unittest import mock
 
 import pytest
-from conftest import Observed, Scripted, Spool
+from conftest import Observed, Spool
 
 import spoolraft
 from spoolraft import Cancellation, Delivery, Permanent
@@ -36,17 +35,8 @@ def test_a_message_keeps_its_stable_id_and_leaves_a_trail(spool: Spool) -> None:
         client.find()
 
 
-def test_a_search_falls_back_at_an_older_node(scripted: Callable[..., Scripted]) -> None:
-    server = scripted((404, {}, b'{"message": "This path does not exist."}'), (200, {}, b'{"items": [{"id": "1-1"}]}'))
-    assert spoolraft.Client(server.url, "test").find("1-1") == {"items": [{"id": "1-1"}], "publishes": []}
-    assert [path.partition("?")[0] for path in server.paths] == [
-        "/v1/spools/default/trail",
-        "/v1/spools/default/messages",
-    ]
-
-
 def test_a_missing_stable_id_is_an_error() -> None:
-    with pytest.raises(RuntimeError, match="Upgrade"):
+    with pytest.raises(RuntimeError, match="without a stable id"):
         getattr(Delivery("1-1", b"", "lease"), "stable_id", None)
 
 

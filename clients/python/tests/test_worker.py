@@ -133,16 +133,15 @@ def test_a_thread_is_reused_until_it_is_abandoned(spool: Spool, monkeypatch: pyt
     until(lambda: not any(thread.is_alive() for thread in threads))
 
 
-def test_idle_slots_cost_no_requests_at_a_rate_limit(any_spool: Spool) -> None:
+def test_idle_slots_cost_no_requests_at_a_rate_limit(spool: Spool) -> None:
     requests: list[str] = []
     handled: list[Delivery] = []
-    any_spool.client.update_queue("q", recvRateLimit={"intervalMicros": 30_000, "burst": 1})
-    any_spool.client.send_batch("q", [spoolraft.Message("order")] * 100)
-    any_spool.client = any_spool.connect(pool=Observed(requests.append))
-    with working(any_spool, handled.append, concurrency=100):
+    spool.client.update_queue("q", recvRateLimit={"intervalMicros": 30_000, "burst": 1})
+    spool.client.send_batch("q", [spoolraft.Message("order")] * 100)
+    spool.client = spool.connect(pool=Observed(requests.append))
+    with working(spool, handled.append, concurrency=100):
         until(lambda: len(handled) >= 15)
-    # An older node rejects the request after each message, and a current one holds it until there is a token.
-    assert requests.count("recv-batch") <= (3 if any_spool.legacy else 1) * len(handled) + 4
+    assert requests.count("recv-batch") <= len(handled) + 4
 
 
 def test_many_slots_keep_their_connections(spool: Spool, caplog: pytest.LogCaptureFixture) -> None:
@@ -158,10 +157,10 @@ def test_many_slots_keep_their_connections(spool: Spool, caplog: pytest.LogCaptu
     assert spool.stats()["ackedTotal"] == count and "pool is full" not in caplog.text
 
 
-def test_a_handler_may_settle_its_message(any_spool: Spool, caplog: pytest.LogCaptureFixture) -> None:
-    any_spool.client.create_queue("bills")
-    run_once(any_spool, lambda d: any_spool.client.ack_and_send(d, "bills", spoolraft.Message("bill")))
-    assert (any_spool.stats()["total"], any_spool.stats("bills")["total"], caplog.messages) == (0, 1, [])
+def test_a_handler_may_settle_its_message(spool: Spool, caplog: pytest.LogCaptureFixture) -> None:
+    spool.client.create_queue("bills")
+    run_once(spool, lambda d: spool.client.ack_and_send(d, "bills", spoolraft.Message("bill")))
+    assert (spool.stats()["total"], spool.stats("bills")["total"], caplog.messages) == (0, 1, [])
 
 
 def test_a_timeout_cancels_the_handler(spool: Spool) -> None:
@@ -248,15 +247,15 @@ def test_a_generator_is_never_acked_without_running(spool: Spool) -> None:
     assert (spool.stats()["ackedTotal"], spool.stats()["nackedTotal"]) == (0, 1)
 
 
-def test_a_missing_queue_ends_the_worker_and_restores_signal_handlers(any_spool: Spool) -> None:
+def test_a_missing_queue_ends_the_worker_and_restores_signal_handlers(spool: Spool) -> None:
     before = signal.getsignal(signal.SIGINT)
     with pytest.raises(spoolraft.Refused, match="queue_not_found"):
-        Worker(any_spool.client, "missing", broken, concurrency=3).run()
+        Worker(spool.client, "missing", broken, concurrency=3).run()
     assert signal.getsignal(signal.SIGINT) is before
 
 
 def test_settlements_that_share_a_request_have_their_own_outcomes(
-    any_spool: Spool, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+    spool: Spool, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     count = 10
     requests: list[str] = []
@@ -271,7 +270,7 @@ def test_settlements_that_share_a_request_have_their_own_outcomes(
 
     def handler(delivery: Delivery) -> None:
         if delivery.text == "3":
-            any_spool.connect().discard(Delivery(delivery.id, b"", delivery.lease))  # as if another program did
+            spool.connect().discard(Delivery(delivery.id, b"", delivery.lease))  # as if another program did
             discarded.append(delivery.id)
         together.wait()
         worker.stop()
@@ -284,10 +283,10 @@ def test_settlements_that_share_a_request_have_their_own_outcomes(
     monkeypatch.setattr(Settler, "settle", lambda *args: settling.append(None) or settle(*args))
     monkeypatch.setattr("spoolraft._settler.MAX_REQUESTS", 1)
     monkeypatch.setattr("spoolraft._settler.MAX_WAIT", 600)
-    any_spool.client.send_batch("q", [spoolraft.Message(str(n)) for n in range(count)])
-    worker = Worker(any_spool.connect(pool=Observed(observe)), "q", handler, concurrency=count)
+    spool.client.send_batch("q", [spoolraft.Message(str(n)) for n in range(count)])
+    worker = Worker(spool.connect(pool=Observed(observe)), "q", handler, concurrency=count)
     worker.run()
-    assert (any_spool.stats()["ackedTotal"], any_spool.stats()["failed"]) == (count - 2, 1)
+    assert (spool.stats()["ackedTotal"], spool.stats()["failed"]) == (count - 2, 1)
     assert "settle-batch" in requests
     assert [m.split()[1] for m in caplog.messages if "the ack failed" in m] == [f"{discarded[0]}:"]
 

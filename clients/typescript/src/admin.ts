@@ -2,7 +2,7 @@ import { randomUUID } from "node:crypto";
 import { checkMs, checkOptions, checkText } from "./check.js";
 import { type ClientOptions, type Config, configure } from "./config.js";
 import type { Inspected } from "./delivery.js";
-import { hasKind, OutcomeUnknownError, requestError, SpoolraftError } from "./errors.js";
+import { hasKind, OutcomeUnknownError, requestError } from "./errors.js";
 import type { Fields } from "./link.js";
 import { encode, type MessageOptions } from "./message.js";
 import { checkMiddleware, type Middleware } from "./middleware.js";
@@ -208,13 +208,7 @@ export class Admin<P extends object> {
     checkOptions(lookup, "id", "dedupKey");
     const { id, dedupKey } = lookup;
     if ((id === undefined) === (dedupKey === undefined)) throw new TypeError("Pass either id or dedupKey.");
-    const trail = await this.call(this.requests.find("trail", id, dedupKey, handles), {
-      signal,
-    }).catch((error: unknown) => {
-      const lacksRoute = error instanceof SpoolraftError && error.status === 404 && !error.kind;
-      if (!lacksRoute) throw error;
-      return this.call(this.requests.find("messages", id, dedupKey, handles), { signal }); // An older node follows no moves.
-    });
+    const trail = await this.call(this.requests.find(id, dedupKey, handles), { signal });
     return { ...trail, publishes: trail.publishes ?? [] };
   }
 

@@ -29,31 +29,6 @@ interface Item<T> extends Traits {
   result?: Success | SpoolraftError;
 }
 
-/** Makes one attempt at values that fit into one request. A single Failure means that it failed as a whole. */
-export async function attemptBatch<T>(
-  transport: Transport,
-  build: Build<T>,
-  values: T[],
-  pace: Pace,
-): Promise<Outcomes | Failure> {
-  const request = build(values);
-  const wasLegacy = transport.legacy;
-  const outcomes = await transport.attempt(request, pace);
-  if (outcomes instanceof Failure || !request.fallback || wasLegacy) return outcomes;
-  // A half-upgraded cluster accepts the request, and rejects its items one by one.
-  const rejected = outcomes.map((outcome) => outcome instanceof Failure && outcome.error.kind === "upgrade_pending");
-  if (!rejected.includes(true)) return outcomes;
-  transport.markLegacy();
-  const again = await attemptBatch(
-    transport,
-    build,
-    values.filter((_, i) => rejected[i]),
-    pace,
-  );
-  let next = 0;
-  return outcomes.map((outcome, i) => (rejected[i] ? outcomeAt(again, next++) : outcome));
-}
-
 export function outcomeAt(outcomes: Outcomes | Failure, index: number): Success | Failure {
   return outcomes instanceof Failure ? outcomes : outcomes[index];
 }
@@ -130,12 +105,7 @@ export class Batch<T> {
   async #attempt(items: Item<T>[], pace: Pace): Promise<Outcomes | Failure> {
     const began = now();
     const size = items.reduce((sum, item) => sum + item.size, 0);
-    const outcomes = await attemptBatch(
-      this.transport,
-      this.build,
-      items.map((item) => item.value),
-      pace,
-    );
+    const outcomes = await this.transport.attempt(this.build(items.map((item) => item.value)), pace);
     const refusedAlone = outcomes instanceof Failure && outcomes.tooLargeForProxy && items.length === 1;
     const single = refusedAlone && this.single?.(items[0].value);
     if (single) return this.transport.attempt(single, pace);

@@ -83,7 +83,7 @@ export class Delivery<T = unknown> {
    */
   get stableId(): string {
     const { stableId } = this.#item;
-    if (!stableId) throw new Error("The message came without a stable id. Upgrade every node of the cluster.");
+    if (!stableId) throw new Error("The message came without a stable id.");
     return stableId;
   }
 

@@ -35,7 +35,7 @@ export class Shortcut {
     this.#avoidedUntil.set(address, now() + AVOID_FOR);
   }
 
-  /** Records the leader header of a successful write. Older servers send none. */
+  /** Records the leader header of a successful write. */
   note(address: string, header: string | undefined): void {
     if (this.#leader === address && header === "true") {
       this.#heardAt = now();

@@ -87,7 +87,7 @@ export class Link {
     this.closeIdle();
   }
 
-  /** Returns the response of a node that is alive. An older one responds with 404. */
+  /** Returns the response of a node that is alive. */
   async probe(timeout: number): Promise<Response | undefined> {
     const request = { method: "HEAD", path: "/v1/features", idempotent: true };
     const response = await this.exchange(request, timeout, new Pace(this.#config));

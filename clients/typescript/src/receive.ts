@@ -22,10 +22,10 @@ export class Receive {
     const { transport, requests, poll } = this;
     let renewer: Renewer | undefined;
     const onProgress = (head: Head) => {
-      const left = leaseRemaining(head) ?? Infinity;
-      if (renewer || transport.legacy || now() - head.began <= left / 3) return;
+      const left = leaseRemaining(head);
+      if (renewer || now() - head.began <= left / 3) return;
       renewer = new Renewer(transport, requests, poll.leaseMs);
-      this.#keep(renewer, head.began + left).catch(requestError); // An older node cannot list the leases.
+      this.#keep(renewer, head.began + left).catch(requestError); // Without the list, the leases may expire.
     };
     try {
       const grant = await transport.call({ ...requests.receive(poll), onProgress }, pace, this.#history);
@@ -42,7 +42,7 @@ export class Receive {
   async #keep(renewer: Renewer, deadline: number): Promise<void> {
     const end = () => (renewer.closed ? 0 : deadline);
     const pace = this.transport.pace({ lastStart: end, end, firstTimeout: failoverWithin(deadline) });
-    const { items, deadlines } = await this.transport.call(this.requests.repeat(this.poll, "true"), pace);
+    const { items, deadlines } = await this.transport.call(this.requests.leasesOf(this.poll), pace);
     for (const [i, item] of items.entries()) renewer.leases.add(new Lease(item.lease, deadlines[i]));
     await renewer.run();
   }
@@ -50,17 +50,14 @@ export class Receive {
   /** Releases whatever an attempt without a response has leased. It returns the error if it cannot. */
   async abandon(within: number): Promise<SpoolraftError | undefined> {
     const { transport, requests, poll } = this;
-    if (!this.#history.unknown || transport.legacy) return undefined;
+    if (!this.#history.unknown) return undefined;
     const deadline = now() + within;
     const limits = {
       lastStart: () => deadline,
       end: () => deadline,
       firstTimeout: Math.min(within / 2, FAILOVER_AFTER),
     };
-    const list = (leasesOnly?: "true") =>
-      transport.call(requests.repeat(poll, leasesOnly), transport.pace(limits)).catch(requestError);
-    let grant = await list("true");
-    if (grant instanceof SpoolraftError && grant.status === 400) grant = await list();
+    const grant = await transport.call(requests.leasesOf(poll), transport.pace(limits)).catch(requestError);
     if (grant instanceof SpoolraftError) return hasKind(grant, "receive_key_spent", "rate_limited") ? undefined : grant;
     const releases = grant.items.map(({ lease }) => ({ lease, op: "release" as const }));
     const results = await new Batch(transport, requests.settleBatch, limits).run(releases);

@@ -77,18 +77,17 @@ export class Renewer {
    * alone at the same time, and its remaining time stands for all.
    */
   async #renew(leases: Lease[]): Promise<(number | SpoolraftError)[]> {
-    const { transport, requests } = this;
-    const length = transport.legacy ? undefined : this.leaseMs;
+    const { transport, requests, leaseMs } = this;
     const limits = {
       lastStart: () => leases.reduce((last, lease) => Math.max(last, this.leases.has(lease) ? lease.deadline : 0), 0),
       end: () => (this.closed ? 0 : Infinity),
       firstTimeout: failoverWithin(leases.reduce((first, lease) => Math.min(first, lease.deadline), Infinity)),
     };
     const remaining = (token: string) =>
-      transport.call(requests.renew(token, length), transport.pace(limits)).then((end) => end - now(), requestError);
+      transport.call(requests.renew(token, leaseMs), transport.pace(limits)).then((end) => end - now(), requestError);
 
     const [first, ...others] = leases.map((lease) => lease.token);
-    const batch = new Batch<string>(transport, (part) => requests.renewBatch(part, length), limits)
+    const batch = new Batch<string>(transport, (part) => requests.renewBatch(part, leaseMs), limits)
       .run(others)
       .then((outcomes) => ({ outcomes, renewedAt: now() }));
     let left = await remaining(first);

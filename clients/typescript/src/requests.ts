@@ -32,8 +32,6 @@ export interface Poll {
   count: number;
   waitMs: number;
   leaseMs?: number;
-  /** An older cluster may use the queue's lease timeout instead of `leaseMs`. */
-  leaseIsOptional?: boolean;
   perGroup?: number;
 }
 
@@ -44,8 +42,6 @@ export interface Grant {
   deadlines: number[];
   /** How long the download took. */
   took: number;
-  /** The cluster did not support the receive key. */
-  legacy: boolean;
   /** The queue has its own retry backoff. */
   queueBackoff: boolean;
 }
@@ -98,16 +94,11 @@ export class Requests {
     return `${this.spool}/schedules/${segment("schedule", name)}`;
   }
 
-  find(
-    route: "trail" | "messages",
-    id: string | undefined,
-    dedupKey: string | undefined,
-    handles?: boolean,
-  ): Request<Trail> {
+  find(id: string | undefined, dedupKey: string | undefined, handles?: boolean): Request<Trail> {
     const { dedupString, dedupHash } = encodeKey(dedupKey);
     const headers = { "Spooler-Dedup-String": dedupString, "Spooler-Dedup-Hash": dedupHash };
     return {
-      ...resource<Trail>("GET", `${this.spool}/${route}`, "items"),
+      ...resource<Trail>("GET", `${this.spool}/trail`, "items"),
       query: { id, handle: flag(handles) },
       headers,
     };
@@ -160,7 +151,6 @@ export class Requests {
       ...post(`${this.spool}/ack-and-send`, readSent, { repeatable: "true" }),
       headers: { ...headers, "Spooler-Lease": lease, [target]: segment(to.kind, to.name) },
       body,
-      fallback: () => ({ query: {} }),
     };
   }
 
@@ -178,36 +168,42 @@ export class Requests {
   }
 
   /** Always receives a batch, because headers cannot carry large attributes. */
-  receive({ queue, key, count, waitMs, leaseMs, leaseIsOptional, perGroup }: Poll): Request<Grant> {
-    const plain = { max: count, waitSeconds: wholeSeconds(waitMs), perGroup: perGroup === 1 ? undefined : perGroup };
-    const query = { ...plain, leaseSeconds: wholeSeconds(leaseMs) };
+  receive({ queue, key, count, waitMs, leaseMs, perGroup }: Poll): Request<Grant> {
+    const query = {
+      max: count,
+      waitSeconds: wholeSeconds(waitMs),
+      perGroup: perGroup === 1 ? undefined : perGroup,
+      leaseSeconds: wholeSeconds(leaseMs),
+      receiveKey: key,
+    };
     return {
-      ...post(`${this.queue(queue)}/recv-batch`, readGrant, { ...query, receiveKey: key }),
+      ...post(`${this.queue(queue)}/recv-batch`, readGrant, query),
       headers: { Prefer: "wait-for-rate-limit" },
-      wait: 1000 * (plain.waitSeconds ?? 0),
+      wait: 1000 * (query.waitSeconds ?? 0),
       finalKind: "rate_limited",
-      fallback: () => ({ query: leaseIsOptional ? plain : query }),
     };
   }
 
-  /** Repeats a receive without waiting. An older node rejects `leasesOnly` with 400. */
-  repeat({ queue, key }: Poll, leasesOnly?: "true"): Request<Grant> {
-    const query = { max: 1, waitSeconds: 0, receiveKey: key, leasesOnly };
+  /** Repeats a receive without waiting, and without its payloads. */
+  leasesOf({ queue, key }: Poll): Request<Grant> {
+    const query = { max: 1, waitSeconds: 0, receiveKey: key, leasesOnly: "true" };
     return { ...post(`${this.queue(queue)}/recv-batch`, readGrant, query), finalKind: "rate_limited" };
   }
 
   settle({ lease, op, delayMs, reason }: Settle): Request<undefined> {
-    const headers = { "Spooler-Lease": lease, "Spooler-Delay-Seconds": wholeSeconds(delayMs) };
     return {
       ...post(`${this.spool}/${op}`, expectStatus(204), { repeatable: "true" }),
-      headers: { ...headers, "Spooler-Reason": reason ? encodeURIComponent(truncate(reason)) : undefined },
-      fallback: () => ({ query: {}, headers }),
+      headers: {
+        "Spooler-Lease": lease,
+        "Spooler-Delay-Seconds": wholeSeconds(delayMs),
+        "Spooler-Reason": reason ? encodeURIComponent(truncate(reason)) : undefined,
+      },
     };
   }
 
-  /** No batch can carry it, and it has no form for older clusters. */
+  /** No batch can carry it. */
   postpone(settle: Omit<Settle, "op">): Request<undefined> {
-    return { ...this.settle({ ...settle, op: "postpone" }), fallback: undefined, finalKind: "upgrade_pending" };
+    return this.settle({ ...settle, op: "postpone" });
   }
 
   readonly settleBatch = (settles: Settle[]): Request<Outcomes> => {
@@ -217,12 +213,8 @@ export class Requests {
       delaySeconds: wholeSeconds(delayMs),
       reason: reason ? truncate(reason) : undefined,
     }));
-    const read = (response: Response, legacy: boolean) => readOutcomes(response, items.length, !legacy);
-    return {
-      ...post(`${this.spool}/settle-batch`, read, { repeatable: "true" }),
-      ...json({ items }),
-      fallback: () => ({ query: {}, ...json({ items: items.map((item) => ({ ...item, reason: undefined })) }) }),
-    };
+    const read = (response: Response) => readOutcomes(response, items.length, true);
+    return { ...post(`${this.spool}/settle-batch`, read, { repeatable: "true" }), ...json({ items }) };
   };
 
   /** The result is the lease's new deadline. */
@@ -304,7 +296,7 @@ function readOutcomes(response: Response, count: number, receipt: boolean): Outc
   });
 }
 
-function readGrant(response: Response, legacy: boolean): Grant {
+function readGrant(response: Response): Grant {
   const took = now() - response.began;
   const items: Received[] = response.status === 204 ? [] : JSON.parse(response.body.toString()).items;
   assert(
@@ -312,18 +304,15 @@ function readGrant(response: Response, legacy: boolean): Grant {
     "A lease is missing.",
   );
   const deadlines = items.map((item) => leaseDeadline(response, item.leaseExpiresAt));
-  return { items, deadlines, took, legacy, queueBackoff: response.headers["spooler-retry-backoff"] === "true" };
+  return { items, deadlines, took, queueBackoff: response.headers["spooler-retry-backoff"] === "true" };
 }
 
 /** Uses only the server's clock, because the client's may differ. */
 function leaseDeadline(head: Head, expiresAt: string | undefined): number {
-  if (!expiresAt) return Infinity;
-  const left = leaseRemaining(head) ?? Math.max(Date.parse(expiresAt) - Date.parse(head.headers.date ?? "") || 0, 1000);
-  return head.began + left;
+  return expiresAt ? head.began + leaseRemaining(head) : Infinity;
 }
 
-/** Older servers omit it, or report decades just after a restart. */
-export function leaseRemaining({ headers }: Head): number | undefined {
-  const left = Number(headers["spooler-lease-remaining-ms"]);
-  return left <= LONGEST_LEASE ? left : undefined;
+/** The header is absent if the lease never expires. */
+export function leaseRemaining({ headers }: Head): number {
+  return Number(headers["spooler-lease-remaining-ms"] ?? Infinity);
 }

@@ -71,7 +71,6 @@ export interface MessageInfo extends Open {
   failedBy?: string;
   reason?: string;
   movedFrom?: MovedFrom;
-  /** It is absent if the server is too old. */
   stableId?: string;
   /** With `firstCreatedAt`, it describes the first send of a message that has moved. */
   firstId?: string;

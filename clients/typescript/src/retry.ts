@@ -30,7 +30,7 @@ export function isTemporary(error: SpoolraftError): boolean {
 /** How often in a row a worker repeats a request after a rejection that may be a gateway's. */
 export const GATEWAY_ERRORS = 30;
 
-/** Gateways word their rejections as nodes do, but name no kind. After a 400, the fallback was already tried. */
+/** Gateways word their rejections as nodes do, but name no kind. Nodes name none in most 400s either. */
 export function mayBeFromGateway(error: SpoolraftError): boolean {
   return !isTemporary(error) && !error.kind && error.status > 400;
 }

@@ -1,23 +1,20 @@
-// Failover between nodes, and fallbacks for older clusters.
+// Failover between nodes.
 
 import type { Config } from "./config.js";
-import { hasKind, OutcomeUnknownError, RefusedError, UnavailableError } from "./errors.js";
+import { OutcomeUnknownError, RefusedError, UnavailableError } from "./errors.js";
 import { SHORTCUT_TIMEOUT, Shortcut } from "./leader.js";
-import { BatchLimit, CONNECT_TIMEOUT, type Exchange, isChange, LARGE_BODY, Link, type Response } from "./link.js";
+import { BatchLimit, type Exchange, isChange, LARGE_BODY, Link, type Response } from "./link.js";
 import { Failure, History, type Limits, Pace } from "./retry.js";
 import { afterPoll, now } from "./time.js";
 import { Turns } from "./turns.js";
 
-const LEGACY_FOR = 5000; // Fallbacks are used for this long before the client checks for an upgrade.
 const READY_TIMEOUT = 1000;
 const TOO_LARGE_FOR_PROXY =
   "A proxy refused the request as too large (413), so nothing changed. Raise its limit on request bodies, or send less.";
 
 export interface Request<T> extends Exchange {
-  /** Reads a 2xx response, and throws if no node would have sent it. `legacy` means that the fallback was used. */
-  read(response: Response, legacy: boolean): T;
-  /** Returns the fields that replace those which older clusters reject. */
-  fallback?: () => Partial<Exchange>;
+  /** Reads a 2xx response, and throws if no node would have sent it. */
+  read(response: Response): T;
   /** A temporary error that the caller handles, so that it is not retried. */
   finalKind?: string;
 }
@@ -35,7 +32,6 @@ export class Transport {
   readonly #turns = new Turns();
   readonly #warnings = new Set<string>();
   #node: number;
-  #upgradeCheckAt = Infinity;
 
   constructor(readonly config: Config) {
     this.#links = Object.fromEntries(config.nodes.map((address) => [address, new Link(address, config)]));
@@ -56,18 +52,9 @@ export class Transport {
     const request = { method: "GET", path: "/readyz", idempotent: true, read };
     for (const link of Object.values(this.#links)) {
       const response = await link.exchange(request, READY_TIMEOUT, this.pace({}));
-      if (!(response instanceof Failure) && this.#read(request, response, false) === true) return true;
+      if (!(response instanceof Failure) && this.#read(request, response) === true) return true;
     }
     return false;
-  }
-
-  /** Whether the cluster has rejected a feature that has a fallback, and has not been upgraded since. */
-  get legacy(): boolean {
-    return this.#upgradeCheckAt < Infinity;
-  }
-
-  markLegacy(): void {
-    this.#upgradeCheckAt = now() + LEGACY_FOR;
   }
 
   pace(limits: Limits): Pace {
@@ -89,39 +76,13 @@ export class Transport {
 
   /** Makes one attempt. Receives, single settlements and renewals have no body, so they never wait behind sends. */
   async attempt<T>(request: Request<T>, pace: Pace): Promise<T | Failure> {
-    if (!request.body) return this.#attemptBestForm(request, pace);
-    if (await this.#turns.take(pace)) return this.#attemptBestForm(request, pace).finally(() => this.#turns.pass());
+    if (!request.body) return this.#attempt(request, pace);
+    if (await this.#turns.take(pace)) return this.#attempt(request, pace).finally(() => this.#turns.pass());
     const message = "The request was not sent, because the call ended while it waited behind others. Use batches.";
     return new Failure(new UnavailableError(message, { cause: pace.limits.signal?.reason }), { final: true });
   }
 
-  /** Uses the best form of a request that the cluster supports. */
-  async #attemptBestForm<T>(request: Request<T>, pace: Pace): Promise<T | Failure> {
-    if (!request.fallback) return this.#attempt(request, pace, pace.timeout);
-    if (now() >= this.#upgradeCheckAt) await this.#checkUpgrade(pace);
-    const known = this.legacy;
-    if (!known) {
-      const result = await this.#attempt(request, pace, pace.timeout);
-      if (!(result instanceof Failure && isUnsupported(result))) return result;
-    }
-    // Giving up on a long poll without a receive key can strand a lease, so it gets the full timeout.
-    const timeout = request.wait ? this.config.timeoutMs : pace.timeout;
-    const result = await this.#attempt({ ...request, ...request.fallback() }, pace, timeout, true);
-    // Only a success proves that the cluster is older, because a caller's mistake is rejected in the same way.
-    if (!known && !(result instanceof Failure)) this.markLegacy();
-    return result;
-  }
-
-  /** Asks for the features, because a half-upgraded cluster can take seconds to reject one that is tried. */
-  async #checkUpgrade(pace: Pace): Promise<void> {
-    this.markLegacy();
-    const read = ({ body }: Response): boolean => JSON.parse(body.toString()).features.includes("delivery");
-    const request = { method: "GET", path: "/v1/features", idempotent: true, read };
-    const upgraded = await this.#attempt(request, pace, Math.min(pace.timeout, CONNECT_TIMEOUT));
-    if (upgraded === true) this.#upgradeCheckAt = Infinity;
-  }
-
-  async #attempt<T>(request: Request<T>, pace: Pace, timeout: number, legacy = false): Promise<T | Failure> {
+  async #attempt<T>(request: Request<T>, pace: Pace): Promise<T | Failure> {
     // The node may have closed idle connections while the event loop was blocked.
     if (!request.idempotent) await afterPoll();
     if (pace.end <= now()) {
@@ -134,6 +95,7 @@ export class Transport {
     const current = this.config.nodes[node % this.config.nodes.length];
     const suitsShortcut = request.method === "POST" && !request.wait;
     let address = current;
+    let timeout = pace.timeout;
     if (pace.attempts === 1 && suitsShortcut) {
       const retriable = request.idempotent && pace.lastStart > pace.start + 2 * SHORTCUT_TIMEOUT;
       address = this.#shortcut.address(retriable) ?? current;
@@ -142,7 +104,7 @@ export class Transport {
     }
 
     const response = await this.#links[address].exchange(request, timeout, pace);
-    const result = response instanceof Failure ? response : this.#read(request, response, legacy);
+    const result = response instanceof Failure ? response : this.#read(request, response);
     // A node without a leader responds to a batch with 200, and fails each item.
     const parts: unknown[] = Array.isArray(result) ? result : [result];
     if (parts.some((part) => part instanceof Failure && part.tryElsewhere)) {
@@ -167,7 +129,7 @@ export class Transport {
     process.emitWarning(warning, "SpoolraftWarning");
   }
 
-  #read<T>(request: Request<T>, response: Response, legacy: boolean): T | Failure {
+  #read<T>(request: Request<T>, response: Response): T | Failure {
     const { status, headers, body } = response;
     const change = isChange(request);
     const retryAfterMs = Math.max(Number(headers["retry-after-ms"]) || 1000 * Number(headers["retry-after"]) || 0, 0);
@@ -175,7 +137,7 @@ export class Transport {
       return new Failure(new RefusedError(TOO_LARGE_FOR_PROXY, { status }));
     }
     try {
-      if (status >= 200 && status <= 299) return request.read(response, legacy);
+      if (status >= 200 && status <= 299) return request.read(response);
       // Gateways send 503 too, but without Retry-After.
       if (status >= 400 && (status !== 503 || retryAfterMs)) {
         return Failure.of(status, JSON.parse(body.toString()), retryAfterMs, change);
@@ -191,8 +153,4 @@ export class Transport {
     const message = `The response (${status}) did not come from spoolraft. Response body: ${text}.${advice}`;
     return new Failure(new Outcome(message, { status, retryAfterMs, foreign: true }), { final: wrongAddress });
   }
-}
-
-function isUnsupported({ error }: Failure): boolean {
-  return hasKind(error, "upgrade_pending", "unknown_header") || (error.status === 400 && !error.kind && !error.foreign);
 }

@@ -68,7 +68,7 @@ test("a mistake is rejected before any request", async (t) => {
   assert.equal(requests.length, 0);
 });
 
-test("no option is dropped for an older node, and none is sent needlessly", async (t) => {
+test("no rejected option is dropped, and none is sent needlessly", async (t) => {
   const spool = await withQueue(t);
   await spool.client.send("q", "x");
   const delivery = await spool.client.receive("q");

@@ -29,21 +29,11 @@ test("a message keeps its stable id and leaves a trail", async (t) => {
   await assert.rejects(client.find({}), /either/);
 });
 
-test("a search falls back at an older node", async (t) => {
-  const items = [{ queue: "q", id: "1-1", state: "gone", retries: 0 }];
-  const { url } = await scripted(t, (request, response) => {
-    const known = request.url.includes("/messages?");
-    response.writeHead(known ? 200 : 404, { "Content-Type": "application/json" });
-    response.end(JSON.stringify(known ? { items } : { message: "This path does not exist." }));
-  });
-  assert.deepEqual(await connect(url).find({ id: "1-1" }), { items, publishes: [] });
-});
-
 test("a missing stable id is an error", async (t) => {
   const items = [{ id: "1-1", lease: "l", retries: 0, payload: "x" }];
   const { url } = await scripted(t, (_, response) => response.end(JSON.stringify({ items })));
   const delivery = await connect(url).receive("q");
-  assert.throws(() => delivery.stableId, /Upgrade/);
+  assert.throws(() => delivery.stableId, /without a stable id/);
 });
 
 test("coalescing counts, and warns once", async (t) => {

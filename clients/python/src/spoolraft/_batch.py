@@ -6,13 +6,10 @@ import math
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
-from typing import TypeVar
 
 from ._errors import Error, Refused, Unavailable
 from ._messages import Json
 from ._transport import Failure, History, Pace, Request, Response, Transport, error_of, may_retry
-
-T = TypeVar("T")
 
 MAX_ITEMS = 1000
 ITEM_WEIGHT = 128  # stands for the bytes that an item takes beside its payload and attributes
@@ -41,29 +38,10 @@ def read_outcomes(response: Response, count: int, *, repeatable: bool = False) -
             outcomes.append(item)
         else:
             failure = Failure(error_of(item["status"], item, item.get("retryAfterSeconds", 0)))
-            failure.receipt = repeatable and not response.legacy
+            failure.receipt = repeatable
             outcomes.append(failure)
     if len(outcomes) != count:
         raise ValueError("the response has the wrong number of items")
-    return outcomes
-
-
-def attempt_batch(
-    transport: Transport, request_for: Callable[[Sequence[T]], Request[Outcomes]], items: Sequence[T], pace: Pace
-) -> Outcomes:
-    """Makes one attempt at items that fit into one request. It raises Failure if the request fails as a whole."""
-    request, was_legacy = request_for(items), transport.legacy
-    outcomes = transport.attempt(request, pace)
-    # A half-upgraded cluster accepts the request and rejects its items one by one.
-    rejected = [i for i, o in enumerate(outcomes) if isinstance(o, Failure) and o.error.kind == "upgrade_pending"]
-    if rejected and request.fallback and not was_legacy:
-        transport.mark_legacy()
-        try:
-            again = attempt_batch(transport, request_for, [items[i] for i in rejected], pace)
-        except Failure as failure:
-            again = [failure] * len(rejected)
-        for i, outcome in zip(rejected, again, strict=True):
-            outcomes[i] = outcome
     return outcomes
 
 
@@ -143,7 +121,7 @@ class Batch:
         """Also returns the failure of a request that failed as a whole."""
         began, size = time.monotonic(), sum(item.size for item in items)
         try:
-            outcomes = attempt_batch(self._transport, self._request, items, pace)
+            outcomes = self._transport.attempt(self._request(items), pace)
         except Failure as failure:
             if size and (failure.timed_out or failure.error.status == 408):
                 self._transport.batch_bytes.shrink(size)

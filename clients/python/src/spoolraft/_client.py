@@ -191,16 +191,7 @@ class Client:
         """
         if (id is None) == (dedup_key is None):
             raise ValueError("pass either id or dedup_key")
-        end = _end(timeout)
-        try:
-            return self._call(self._requests.find("trail", id, dedup_key, handles), end)
-        except Error as e:
-            lacks_route = e.status == 404 and not e.kind
-            if not lacks_route:
-                raise
-        return self._call(
-            self._requests.find("messages", id, dedup_key, handles), end
-        )  # an older node follows no moves
+        return self._call(self._requests.find(id, dedup_key, handles), _end(timeout))
 
     def inspect(self, handle: str, *, timeout: float | None = None) -> Inspected:
         """Reads a stored message without leasing it. After the error `stale_token`, look for the message again."""
@@ -292,7 +283,7 @@ class Client:
             "filterOn": filter_on,
             "snsEnvelope": sns_envelope,
             "deadLetterQueue": dead_letter_queue,
-            "unordered": unordered or None,  # Earlier servers reject the field.
+            "unordered": unordered or None,
         }
         return self._call(self._requests.subscribe(topic, queue, without_none(fields)), _end(timeout))
 
@@ -481,17 +472,10 @@ class Client:
 
     def _abandon_receive(self, queue: str, key: str, deadline: float, timeout: float) -> None:
         """Releases whatever was leased under a receive key."""
-        if self._transport.legacy:
-            return  # the key was not sent
         pace = Pace(self._transport, lambda: deadline, timeout, end=deadline + timeout)
-        request = self._requests.receive(queue, key, 1, 0)
+        request = self._requests.leases_of(self._requests.receive(queue, key, 1, 0))
         try:
-            try:
-                deliveries = self._transport.call(self._requests.leases_of(request), pace)
-            except Error as e:
-                if e.status != 400:
-                    raise
-                deliveries = self._transport.call(request, pace)
+            deliveries = self._transport.call(request, pace)
             self._settle_batch([Settlement(d, "release") for d in deliveries], deadline + timeout, timeout)
         except Error as e:
             if e.kind not in ("receive_key_spent", "rate_limited"):

@@ -28,7 +28,6 @@ from ._transport import TICK
 
 CANCEL_GRACE = 2.0  # how long a cancelled handler gets to return before it is abandoned
 BACKOFF_TIMEOUT = 5.0  # how long the backoff function gets to return
-MAX_HELD = 250  # failed messages that wait out their backoff without occupying a slot
 QUICK = 0.005  # after a slower handler, an idle slot would cost more than the request that waiting saves
 LINGER = 0.001  # how long a settlement waits for the next handler of its batch to return
 FULL_PAUSE = 0.2  # how long a message whose successor found no room keeps its slot, which slows futile calls
@@ -72,7 +71,6 @@ class Jobs:
         self._log = Pool("log", limit=1)
         self._woken: SimpleQueue[tuple[Delivery, Steps | None]] = SimpleQueue()
         self._steps: dict[Delivery, Steps] = {}
-        self._held: set[Delivery] = set()
         self._newest: set[Delivery] = set()  # those of the latest receive whose handlers have not returned
 
     def start(self, deliveries: Sequence[Delivery]) -> None:
@@ -168,10 +166,7 @@ class Jobs:
         else:
             yield from self._settle(Settlement(delivery, "release"))
         self._renewer.remove(delivery)
-        if delivery in self._held:
-            self._held.remove(delivery)
-        else:
-            self.freed.put(None)
+        self.freed.put(None)
 
     def _await_handler(
         self, delivery: Delivery, handling: Call
@@ -227,7 +222,7 @@ class Jobs:
             yield from self._warn(delivery, f"the {settlement.op} failed, so it may be delivered again: {failure}")
 
     def _postpone(self, delivery: Delivery, reason: str) -> Steps:
-        """Returns a message without counting a retry. If that fails, as on an older cluster, it releases it."""
+        """Returns a message without counting a retry. If that fails, it releases it."""
         end = time.monotonic() + FULL_PAUSE
         while time.monotonic() < min(end, self._shutdown.stopped_at):
             yield
@@ -238,15 +233,8 @@ class Jobs:
         """Nacks a message so that it is delivered again after a backoff."""
         delivery = nack.delivery
         delay, failure = yield from self._own_delay(delivery, error)
-        if delay is None and (delivery._state.legacy or not delivery._state.queue_backoff):
+        if delay is None and not delivery._state.queue_backoff:
             delay = min(1 << min(delivery.retries, 16), LONGEST_BACKOFF) * random.uniform(0.5, 1)
-        if delivery._state.legacy:  # an older cluster cannot delay a nack, so the message waits here under its lease
-            end, delay = time.monotonic() + (delay or 0), None
-            while time.monotonic() < min(end, self._shutdown.stopped_at):
-                if delivery not in self._held and len(self._held) < MAX_HELD:
-                    self._held.add(delivery)
-                    self.freed.put(None)
-                yield
         yield from self._settle(replace(nack, delay=delay))
         if failure is not None:
             yield from self._warn(delivery, "the backoff function failed, so the default applies", failure)

@@ -52,7 +52,7 @@ class Shortcut:
                 self.leader, self._avoided[address] = None, time.monotonic() + AVOID_FOR
 
     def note(self, address: str, header: str | None) -> None:
-        """Records the leader header of a successful write. Older servers send none."""
+        """Records the leader header of a successful write."""
         with self._lock:
             now = time.monotonic()
             if self.leader == address and header == "true":

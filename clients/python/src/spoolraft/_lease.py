@@ -110,7 +110,6 @@ class Renewer:
         The response to a batch does not say how much time remains, so one lease is renewed alone at the same time,
         and its remaining time stands for all.
         """
-        length = None if self._transport.legacy else self._length
         patience = failover_within(min(d._state.deadline for d in deliveries))
 
         def last_start() -> float:
@@ -121,7 +120,7 @@ class Renewer:
             return Pace(self._transport, last_start, patience)
 
         def request(part: Sequence[Item]) -> Request[Outcomes]:
-            return self._requests.renew_batch([deliveries[item.index] for item in part], length)
+            return self._requests.renew_batch([deliveries[item.index] for item in part], self._length)
 
         items = [Item(i) for i in range(len(deliveries))]
         batch_ended: SimpleQueue[float] = SimpleQueue()
@@ -137,7 +136,7 @@ class Renewer:
 
         def remaining(delivery: Delivery) -> float | Error:
             try:
-                return self._transport.call(self._requests.renew(delivery, length), pace()) - time.monotonic()
+                return self._transport.call(self._requests.renew(delivery, self._length), pace()) - time.monotonic()
             except BaseException as e:
                 return as_error(e)
 
@@ -172,9 +171,8 @@ class Receive:
         self._kept: dict[str, Delivery] = {}
 
     def call(self, pace: Pace, history: History | None = None) -> list[Delivery]:
-        fallback = self._request.fallback and replace(self._request.fallback, on_progress=self._measure)
         try:
-            request = replace(self._request, on_progress=self._progress, fallback=fallback)
+            request = replace(self._request, on_progress=self._progress)
             deliveries = self._transport.call(request, pace, history)
         finally:
             if self._renewer:
@@ -184,11 +182,8 @@ class Receive:
                 delivery._state.deadline = max(delivery._state.deadline, kept._state.deadline)
         return deliveries
 
-    def _measure(self, _: Mapping[str, str], began: float) -> None:
-        self.granted, self.took = True, time.monotonic() - began
-
     def _progress(self, headers: Mapping[str, str], began: float) -> None:
-        self._measure(headers, began)
+        self.granted, self.took = True, time.monotonic() - began
         left = lease_remaining(headers) or math.inf
         if self.took > left / 3 and not self._renewer:
             self._renewer = renewer = Renewer(self._transport, self._requests, self._request.query["leaseSeconds"])
@@ -197,7 +192,7 @@ class Receive:
 
     def _keep(self, renewer: Renewer, end: float) -> None:
         pace = Pace(self._transport, lambda: 0 if renewer.closed.is_set() else end, failover_within(end), end=end)
-        with contextlib.suppress(BaseException):  # an older node cannot list the leases
+        with contextlib.suppress(BaseException):  # without the list, the leases may expire
             self._kept = {d.lease: d for d in self._transport.call(self._requests.leases_of(self._request), pace)}
         for delivery in self._kept.values():
             renewer.add(delivery, due=True)

@@ -113,7 +113,7 @@ class Delivery(Walkable):
         It raises RuntimeError if the server sent none, because an empty id would make all messages look alike.
         """
         if not self.raw_stable_id:
-            raise RuntimeError("The message came without a stable id. Upgrade every node of the cluster.")
+            raise RuntimeError("The message came without a stable id.")
         return self.raw_stable_id
 
     @property
@@ -269,8 +269,8 @@ def encode_message(m: Message) -> Json:
     )
 
 
-def encode_settlement(s: Settlement, *, with_reason: bool) -> Json:
-    reason = truncate_reason(s.reason) if with_reason else None
+def encode_settlement(s: Settlement) -> Json:
+    reason = truncate_reason(s.reason)
     item = {"lease": s.delivery.lease, "op": s.op, "delaySeconds": whole_seconds(s.delay), "reason": reason}
     return without_none(item)
 

@@ -6,7 +6,6 @@ import json
 import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
-from email.utils import parsedate_to_datetime
 from typing import Any, Literal, NamedTuple, TypeVar
 from urllib.parse import quote, unquote
 
@@ -36,7 +35,6 @@ from ._transport import Failure, Request, Response
 T = TypeVar("T")
 Page = tuple[list[Json], str | None]  # the items, and the cursor of the next page if there is one
 
-LONGEST_LEASE = 365 * 24 * 3600
 MAX_ATTRIBUTES_HEADER = 2048
 MAX_PAGE = 1000
 JSON_HEADERS = {"Content-Type": "application/json"}
@@ -131,10 +129,10 @@ class Requests:
     def messages(self, queue: str, query: dict[str, Any]) -> Request[Page]:
         return Request("GET", f"{self._queue(queue)}/messages", _read_page, query)
 
-    def find(self, route: str, id: str | None, dedup_key: str | None, handles: bool) -> Request[Json]:
+    def find(self, id: str | None, dedup_key: str | None, handles: bool) -> Request[Json]:
         key, key_hash = dedup_forms(Message(b"", dedup_key))
         headers = {"Spooler-Dedup-String": key, "Spooler-Dedup-Hash": key_hash}
-        return Request("GET", f"{self._spool}/{route}", _read_trail, {"id": id, "handle": flag(handles)}, headers)
+        return Request("GET", f"{self._spool}/trail", _read_trail, {"id": id, "handle": flag(handles)}, headers)
 
     def discard_by_handle(self, handle: str) -> Request[None]:
         return self._with_handle("discard", handle, _read_nothing)
@@ -210,30 +208,31 @@ class Requests:
             "waitSeconds": whole_seconds(wait),
             "leaseSeconds": whole_seconds(lease),
             "perGroup": None if per_group == 1 else per_group,
+            "receiveKey": key,
         }
         path, headers = f"{self._queue(queue)}/recv-batch", {"Prefer": "wait-for-rate-limit"}
-        plain = Request("POST", path, _read_deliveries, query, headers, wait=wait, final_kind="rate_limited")
-        return replace(plain, query={**query, "receiveKey": key}, fallback=plain)
+        return Request("POST", path, _read_deliveries, query, headers, wait=wait, final_kind="rate_limited")
 
     def leases_of(self, receive: Request[list[Delivery]]) -> Request[list[Delivery]]:
-        """Repeats a receive without its payloads. An older node rejects that with 400."""
+        """Repeats a receive without its payloads."""
         query = {"max": 1, "waitSeconds": 0, "receiveKey": receive.query["receiveKey"], "leasesOnly": "true"}
-        return replace(receive, query=query, wait=0, fallback=None)
+        return replace(receive, query=query, wait=0)
 
     def settle(self, s: Settlement) -> Request[None]:
-        headers = {"Spooler-Lease": s.delivery.lease, "Spooler-Delay-Seconds": whole_seconds(s.delay)}
-        request = _repeatable(Request("POST", f"{self._spool}/{s.op}", _read_nothing, headers=headers))
         reason = truncate_reason(s.reason)
-        return replace(request, headers={**headers, "Spooler-Reason": reason and quote(reason, safe="")})
+        headers = {
+            "Spooler-Lease": s.delivery.lease,
+            "Spooler-Delay-Seconds": whole_seconds(s.delay),
+            "Spooler-Reason": reason and quote(reason, safe=""),
+        }
+        return _repeatable(Request("POST", f"{self._spool}/{s.op}", _read_nothing, headers=headers))
 
     def postpone(self, delivery: Delivery, delay: float | None, reason: str | None) -> Request[None]:
         same_headers = self.settle(Settlement(delivery, "nack", delay, reason))
-        return replace(same_headers, path=f"{self._spool}/postpone", fallback=None, final_kind="upgrade_pending")
+        return replace(same_headers, path=f"{self._spool}/postpone")
 
     def settle_batch(self, settlements: Sequence[Settlement]) -> Request[Outcomes]:
-        plain = self._lease_batch([encode_settlement(s, with_reason=False) for s in settlements])
-        body = _encode({"items": [encode_settlement(s, with_reason=True) for s in settlements]})
-        return replace(_repeatable(plain), body=body)
+        return _repeatable(self._lease_batch([encode_settlement(s) for s in settlements]))
 
     def renew_batch(self, deliveries: Sequence[Delivery], lease: float | None) -> Request[Outcomes]:
         renewal = without_none({"op": "renew", "leaseSeconds": whole_seconds(lease)})
@@ -270,8 +269,8 @@ def _resource(method: str, path: str, settings: Json | None) -> Request[Json]:
     return Request(method, path, _read_resource, headers=headers, body=body, idempotent=method == "GET")
 
 
-def _repeatable(plain: Request[T]) -> Request[T]:
-    return replace(plain, query={"repeatable": "true"}, fallback=plain)
+def _repeatable(request: Request[T]) -> Request[T]:
+    return replace(request, query={"repeatable": "true"})
 
 
 def _read_nothing(response: Response) -> None:
@@ -360,23 +359,17 @@ def _read_deliveries(response: Response) -> list[Delivery]:
         return []
     backoff = response.headers.get("Spooler-Retry-Backoff") == "true"
     return [
-        decode_delivery(
-            item, LeaseState(_lease_deadline(response, item.get("leaseExpiresAt")), response.legacy, backoff)
-        )
+        decode_delivery(item, LeaseState(_lease_deadline(response, item.get("leaseExpiresAt")), backoff))
         for item in response.json()["items"]
     ]
 
 
 def _lease_deadline(response: Response, expires_at: str | None) -> float:
     """Uses the server's clock only, because the client's may differ."""
-    if not expires_at:
-        return math.inf
-    if (left := lease_remaining(response.headers)) is None:
-        left = max((parse_time(expires_at) - parsedate_to_datetime(response.headers["Date"])).total_seconds(), 1)
-    return response.began + left
+    return response.began + lease_remaining(response.headers) if expires_at else math.inf
 
 
-def lease_remaining(headers: Mapping[str, str]) -> float | None:
-    """Older servers omit it, or report decades just after a restart."""
+def lease_remaining(headers: Mapping[str, str]) -> float:
+    """The header is absent if the lease never expires."""
     text = headers.get("Spooler-Lease-Remaining-Ms", "")
-    return int(text) / 1000 if text.isdecimal() and int(text) <= LONGEST_LEASE * 1000 else None
+    return int(text) / 1000 if text.isdecimal() else math.inf

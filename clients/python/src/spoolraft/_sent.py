@@ -18,4 +18,4 @@ class Sent:
     copies: int | None = field(default=None, repr=False)
 
 
-Sent.__module__ = "spoolraft._messages"  # A pickle names this module, and earlier releases have no other.
+Sent.__module__ = "spoolraft._messages"  # Stored pickles name this module.

@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable, Generator, Iterator, Sequence
 from dataclasses import dataclass, field
 
-from ._batch import MAX_ITEMS, Outcomes, attempt_batch
+from ._batch import MAX_ITEMS, Outcomes
 from ._client import Client
 from ._errors import Error, OutcomeUnknown
 from ._lease import ERROR_PAUSE, as_error, failover_within
@@ -31,7 +31,7 @@ def is_temporary(e: Error) -> bool:
 
 
 def may_be_from_gateway(e: Error) -> bool:
-    """Gateways word their rejections as nodes do, but name no kind. After a 400, the fallback was already tried."""
+    """Gateways word their rejections as nodes do, but name no kind. Nodes name none in most 400s either."""
     return not is_temporary(e) and not e.kind and e.status > 400
 
 
@@ -144,7 +144,7 @@ class Settler:
         transport, requests = self._client._transport, self._client._requests
         try:
             if len(settlements) > 1:
-                return attempt_batch(transport, requests.settle_batch, settlements, pace)
+                return transport.attempt(requests.settle_batch(settlements), pace)
             # Proxies, metrics and fault rules know a single request by its operation.
             transport.attempt(requests.settle(settlements[0]), pace)
             return [{}]

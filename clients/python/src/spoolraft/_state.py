@@ -21,7 +21,6 @@ CancelReason = Literal["shutdown", "timeout", "lost"]
 @dataclass
 class LeaseState:
     deadline: float = math.inf  # on the monotonic clock
-    legacy: bool = False  # the cluster did not support the receive key
     queue_backoff: bool = False  # the queue has its own retry backoff
     settled: bool = False
     age: float = 0  # how long the last response may have waited in a buffer, and so how much earlier the lease may end

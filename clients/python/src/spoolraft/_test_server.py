@@ -43,8 +43,6 @@ def server_url() -> str:
             atexit.register(_stop, server, os.getpid())
             return line
         _stop(server, os.getpid())
-        if line:
-            raise RuntimeError(f"{binary} is too old to serve tests. Install the version of this client.")
         log.seek(0)
         raise RuntimeError(f"{binary} did not start: {log.read().decode(errors='replace')}")
 

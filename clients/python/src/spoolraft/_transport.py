@@ -34,7 +34,6 @@ FIRST_PAUSE, LONGEST_PAUSE = 0.05, 2.0
 TICK = 0.05  # how often a wait checks whether its deadline has moved
 TRUST_FOR = 1.0  # how long the TLS context is used before the client checks whether the CAs have changed
 RECONNECT_EVERY = 30.0  # how often timeouts may close all connections, whose handshakes can cause further timeouts
-LEGACY_FOR = 5.0  # how long fallbacks are used before the client checks for an upgrade
 FIRST_BATCH_BYTES, MAX_BATCH_BYTES = 256 << 10, 4 << 20  # of payloads, which base64 enlarges by a third
 UPLOAD_TARGET = 5.0  # how long one request of a batch should take at most
 RECEIPT_WINDOW = 100.0  # the server keeps the receipt of a settlement for 120 seconds by its own clock
@@ -52,7 +51,6 @@ class Response:
     status: int
     headers: Mapping[str, str]
     body: bytes
-    legacy: bool  # it responds to the request's fallback
     began: float  # when its headers arrived, on the monotonic clock
 
     def json(self) -> Any:
@@ -75,7 +73,6 @@ class Request(Generic[T]):
     body: bytes | None = None
     idempotent: bool = True  # repeating it cannot make it take effect twice
     wait: float = 0  # how long the server may hold it on purpose
-    fallback: Request[T] | None = None  # the same request without what older clusters reject
     final_kind: str | None = None  # a temporary error that the caller handles, so that it is not retried
     on_progress: Callable[[Mapping[str, str], float], None] | None = None  # gets the headers of a 200, and `began`
     read_only: bool = False  # it changes nothing, although it is no GET
@@ -271,7 +268,6 @@ class Transport:
         self._node = 0 if in_order else random.randrange(len(nodes))
         self._shortcut = Shortcut(self.nodes if prefer_leader else [], self._leads)
         self.met = False  # a node has responded
-        self._upgrade_check = math.inf  # when the next one is due
 
     def close(self) -> None:
         self._check_fork()
@@ -298,22 +294,6 @@ class Transport:
             self._pool.connection_pool_kw["ssl_context"] = shared_context()
             self._trust_check = time.monotonic() + TRUST_FOR
 
-    @property
-    def legacy(self) -> bool:
-        """Whether the cluster has rejected a feature that has a fallback, and has not been upgraded since."""
-        return self._upgrade_check < math.inf
-
-    def mark_legacy(self) -> None:
-        self._upgrade_check = time.monotonic() + LEGACY_FOR
-
-    def _check_upgrade(self, pace: Pace) -> None:
-        """Asks for the features, because a half-upgraded cluster can take seconds to reject one that is tried."""
-        self.mark_legacy()
-        request = Request("GET", "/v1/features", lambda response: "delivery" in response.json()["features"])
-        with contextlib.suppress(Failure):  # older nodes respond with 404
-            if self._attempt(request, pace, min(pace.timeout, CONNECT_TIMEOUT), legacy=False):
-                self._upgrade_check = math.inf
-
     def call(self, request: Request[T], pace: Pace | None = None, history: History | None = None) -> T:
         """Makes a request, and retries it if that may help and cannot make it take effect twice."""
         pace, history = pace or Pace(self), history or History()
@@ -327,31 +307,11 @@ class Transport:
                     raise error from error.__cause__
 
     def attempt(self, request: Request[T], pace: Pace) -> T:
-        """Makes one attempt, in the best form that the cluster supports. It raises only Failure."""
-        if request.fallback is None:
-            return self._attempt(request, pace, pace.timeout, legacy=False)
-        if time.monotonic() >= self._upgrade_check:
-            self._check_upgrade(pace)
-        known = self.legacy
-        if not known:
-            try:
-                return self._attempt(request, pace, pace.timeout, legacy=False)
-            except Failure as failure:
-                e = failure.error
-                unsupported = e.kind in ("upgrade_pending", "unknown_header") or (e.status == 400 and not e.kind)
-                if e._foreign or not unsupported:
-                    raise
-        # Giving up on a long poll without a receive key can strand a lease, so it gets the full timeout.
-        result = self._attempt(request.fallback, pace, self.timeout if request.wait else pace.timeout, legacy=True)
-        if not known:
-            self.mark_legacy()  # only now, because a caller's mistake is rejected in the same way
-        return result
-
-    def _attempt(self, request: Request[T], pace: Pace, timeout: float, *, legacy: bool) -> T:
+        """Makes one attempt. It raises only Failure."""
         self._check_fork()
         if pace.end <= time.monotonic():
             raise Failure(Unavailable("The call ran out of time before this request was sent."), final=True)
-        node = self._node
+        node, timeout = self._node, pace.timeout
         address = current = self.nodes[node % len(self.nodes)]
         if pace.attempts == 1 and request.suits_shortcut:
             retriable = request.idempotent and pace.outlasts_shortcut
@@ -367,7 +327,7 @@ class Transport:
                     self._node += 1
 
         try:
-            response = self._exchange(address, request, timeout, legacy, pace)
+            response = self._exchange(address, request, timeout, pace)
             result = self._read(request, response)
         except Failure as failure:
             self.met = self.met or (failure.error.status != 0 and not failure.error._foreign)
@@ -389,9 +349,9 @@ class Transport:
             warn("%s", warning)
 
     def _probe(self, node: str, timeout: float) -> Response | None:
-        """Returns the response of a node that is alive. An older one responds with 404."""
+        """Returns the response of a node that is alive."""
         try:
-            response = self._exchange(node, Request("HEAD", "/v1/features", lambda _: None), timeout, False, Pace(self))
+            response = self._exchange(node, Request("HEAD", "/v1/features", lambda _: None), timeout, Pace(self))
         except Failure:
             return None
         return response if response.status < 500 else None
@@ -402,7 +362,7 @@ class Transport:
         request = Request("GET", "/readyz", lambda response: response.json()["ready"])
         for node in self.nodes:
             with contextlib.suppress(Failure):
-                if self._read(request, self._exchange(node, request, READY_TIMEOUT, False, Pace(self))):
+                if self._read(request, self._exchange(node, request, READY_TIMEOUT, Pace(self))):
                     return True
         return False
 
@@ -410,7 +370,7 @@ class Transport:
         response = self._probe(node, min(self.timeout, SHORTCUT_TIMEOUT))
         return response is not None and response.status == 200 and response.headers.get(LEADER_HEADER) == "true"
 
-    def _exchange(self, node: str, request: Request[T], timeout: float, legacy: bool, pace: Pace) -> Response:
+    def _exchange(self, node: str, request: Request[T], timeout: float, pace: Pace) -> Response:
         self._check_trust()
         query = urlencode(without_none(request.query))
         headers = urllib3.HTTPHeaderDict(self._pool.headers)
@@ -456,7 +416,7 @@ class Transport:
                     self._leave_connections()
             error.__cause__ = cause
             raise Failure(error) from None
-        return Response(response.status, response.headers, body, legacy, began)
+        return Response(response.status, response.headers, body, began)
 
     def _read(self, request: Request[T], response: Response) -> T:
         status, change = response.status, request.is_change

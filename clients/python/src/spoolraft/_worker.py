@@ -12,7 +12,6 @@ import secrets
 import signal
 import time
 from collections.abc import Callable
-from dataclasses import replace
 
 from ._async_client import AsyncClient
 from ._batch import MAX_ITEMS
@@ -22,9 +21,8 @@ from ._jobs import Jobs, Options
 from ._lease import ERROR_PAUSE, FAILOVER_AFTER, Receive, Stopwatch, as_error
 from ._link import BatchLimit
 from ._log import describe, warn
-from ._messages import Delivery, check_seconds, whole_seconds
+from ._messages import Delivery, check_seconds
 from ._middleware import around_handler
-from ._requests import LONGEST_LEASE
 from ._runner import NO_GENERATORS
 from ._settler import GATEWAY_ERRORS, SETTLE_GRACE, is_temporary, may_be_from_gateway
 from ._shutdown import Shutdown
@@ -33,6 +31,7 @@ from ._threads import start_thread
 from ._transport import TICK, History, Pace
 from ._untraced import untraced
 
+LONGEST_LEASE = 365 * 24 * 3600
 POLL_WAIT = 2.0  # short, because a shutdown lets receives finish: a cancelled one may still lease a message
 REPORT_AFTER = 10.0  # how long a receive is retried before the failure is logged
 DOWNLOAD_TARGET = 1.0  # how long the download of a batch should take at most, because its handlers wait for all of it
@@ -158,7 +157,7 @@ class Worker:
     @untraced()
     def _receive(self, jobs: Jobs) -> None:
         """Receives for all idle slots in one request, so that their number does not affect the cost of waiting."""
-        idle, lease_warned = self._concurrency, False
+        idle = self._concurrency
         try:
             while not self._shutdown.begun:
                 while not idle or not jobs.freed.empty():
@@ -167,9 +166,6 @@ class Worker:
                 deliveries = self._next(idle, jobs)
                 idle -= len(deliveries)
                 jobs.start(deliveries)
-                if self._options.lease and deliveries and deliveries[0]._state.legacy and not lease_warned:
-                    lease_warned = True
-                    warn("queue %s: the queue's lease timeout applies until the cluster is upgraded", self._queue)
                 del deliveries  # a waiting worker must not keep payloads in memory
         except BaseException as e:
             self._fail(e)
@@ -179,9 +175,8 @@ class Worker:
     def _next(self, idle: int, jobs: Jobs) -> list[Delivery]:
         """Polls with one receive key until it gets messages, the key is spent or the shutdown begins."""
         client, shutdown, key, history = self._client, self._shutdown, secrets.token_hex(16), History()
-        # An older cluster rejects the lease length along with the key, so the fallback has neither.
-        request = client._requests.receive(self._queue, key, min(idle, self._batch.size), POLL_WAIT)
-        request = replace(request, query={**request.query, "leaseSeconds": whole_seconds(self._options.lease)})
+        count = min(idle, self._batch.size)
+        request = client._requests.receive(self._queue, key, count, POLL_WAIT, self._options.lease)
         failed: Pace | None = None
         rejections = 0
         while not shutdown.begun:
@@ -228,8 +223,8 @@ class Worker:
         transport, shutdown = self._client._transport, self._shutdown
         report_at = time.monotonic() + (REPORT_AFTER if failed or transport.met else ERROR_PAUSE)
 
-        def end() -> float:  # a download may be cut short only if its leases can be found again by their key
-            return math.inf if transport.legacy else shutdown.stopped_at + POLL_WAIT + FAILOVER_AFTER
+        def end() -> float:  # a download may be cut short, because its leases can be found again by their key
+            return shutdown.stopped_at + POLL_WAIT + FAILOVER_AFTER
 
         timeout = 2 * failed.timeout if failed and failed.timed_out else FAILOVER_AFTER
         return Pace(transport, lambda: min(report_at, shutdown.stopped_at), timeout, end=end)

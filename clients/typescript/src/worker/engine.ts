@@ -44,7 +44,6 @@ const POLL_WAIT = 2000; // A shutdown lets receives finish, because a cancelled 
 const REPORT_AFTER = 10_000; // A receive is retried for this long before its failure is reported.
 const SETTLE_GRACE = 5000; // A settlement is tried for this long after the drain deadline or the end of its lease.
 const START_WITHIN = 5000; // A message that a blocked event loop has not started by then goes back to its queue.
-const MAX_HELD = 1000; // This many failed messages may wait out their backoff without occupying a slot.
 const BLOCKED_AFTER = 2 * TICK; // An event loop that takes longer to respond counts as blocked.
 const FULL_PAUSE = 200; // A message whose successor found no room keeps its slot this long, which slows futile calls.
 const FULL_DELAY = 2000; // It then waits this long in its queue.
@@ -56,7 +55,7 @@ interface Job {
   retries: number;
   lease: Lease;
   index: number;
-  offer: { at: number; stages: Int32Array; leaseEnds: Float64Array; legacy: boolean; queueBackoff: boolean };
+  offer: { at: number; stages: Int32Array; leaseEnds: Float64Array; queueBackoff: boolean };
   startedAt?: number;
   cancelled?: CancelReason;
 }
@@ -75,7 +74,6 @@ export class Engine {
   /** The jobs that have no verdict yet. */
   readonly #jobs = new Map<number, Job>();
   #nextJob = 0;
-  #held = 0;
   #stoppedAt = Infinity;
   #abortedAt = Infinity;
   /** The application's event loop is blocked, so further messages would only wait. */
@@ -83,7 +81,6 @@ export class Engine {
   /** When the ping was sent that the application's event loop has yet to answer. */
   #pingedAt: number | undefined;
   #watchedAt = now();
-  #leaseWarned = false;
   /** A receive has succeeded, even without a message. */
   #hasReceived = false;
   #onChange: (() => void) | undefined;
@@ -116,7 +113,7 @@ export class Engine {
   }
 
   get #idle(): number {
-    return this.plan.concurrency - this.#renewer.leases.size + Math.min(this.#held, MAX_HELD);
+    return this.plan.concurrency - this.#renewer.leases.size;
   }
 
   get #stopping(): boolean {
@@ -169,7 +166,7 @@ export class Engine {
   /** Polls for all idle slots with one receive key, until it gets messages or the key is spent. */
   async #receive(): Promise<void> {
     const { queue, leaseMs } = this.plan;
-    const poll = { queue, key: randomUUID(), count: 0, waitMs: POLL_WAIT, leaseMs, leaseIsOptional: true };
+    const poll = { queue, key: randomUUID(), count: 0, waitMs: POLL_WAIT, leaseMs };
     const receive = new Receive(this.#transport, this.#requests, poll);
     let failed: Pace | undefined;
     let rejections = 0;
@@ -208,8 +205,8 @@ export class Engine {
     const reportAt = now() + (failed || this.#transport.met ? REPORT_AFTER : ERROR_PAUSE);
     return this.#transport.pace({
       lastStart: () => Math.min(reportAt, this.#stoppedAt),
-      // A download may be cut short only if its leases can be found again by their key.
-      end: () => (this.#transport.legacy ? Infinity : this.#stoppedAt + POLL_WAIT + FAILOVER_AFTER),
+      // A download may be cut short, because its leases can be found again by their key.
+      end: () => this.#stoppedAt + POLL_WAIT + FAILOVER_AFTER,
       firstTimeout: failed?.timedOut ? 2 * failed.timeout : FAILOVER_AFTER,
     });
   }
@@ -226,11 +223,11 @@ export class Engine {
     return leases;
   }
 
-  #offer({ items, took, legacy, queueBackoff }: Grant, leases: Lease[]): void {
+  #offer({ items, took, queueBackoff }: Grant, leases: Lease[]): void {
     this.#batch.fit(items.length, took);
     const stages = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT * items.length));
     const leaseEnds = new Float64Array(new SharedArrayBuffer(Float64Array.BYTES_PER_ELEMENT * items.length));
-    const offer = { at: now(), stages, leaseEnds, legacy, queueBackoff };
+    const offer = { at: now(), stages, leaseEnds, queueBackoff };
     const firstJob = this.#nextJob;
     for (const [index, { id, retries }] of items.entries()) {
       const job = { number: this.#nextJob++, id, retries, lease: leases[index], index, offer };
@@ -238,10 +235,6 @@ export class Engine {
       this.#inspect(job);
     }
     this.#post({ type: "offer", firstJob, items, stages, leaseEnds });
-    if (legacy && this.plan.leaseMs && !this.#leaseWarned) {
-      this.#leaseWarned = true;
-      this.#warn("The queue's lease timeout applies instead of leaseMs until the cluster is upgraded.");
-    }
   }
 
   #watch(): void {
@@ -339,7 +332,7 @@ export class Engine {
     this.#changed();
   }
 
-  /** Returns a message without counting a retry. If that fails, as on an older cluster, it releases the message. */
+  /** Returns a message without counting a retry. If that fails, it releases the message. */
   async #postpone(job: Job, { reason }: Verdict): Promise<void> {
     await this.#pause(FULL_PAUSE);
     const settle = { lease: job.lease.token, reason, delayMs: FULL_DELAY };
@@ -349,17 +342,9 @@ export class Engine {
   }
 
   async #retry(job: Job, { reason, delayMs }: Verdict): Promise<void> {
-    const { legacy, queueBackoff } = job.offer;
+    const { queueBackoff } = job.offer;
     const usual = Math.min(1000 * 2 ** job.retries, LONGEST_BACKOFF) * (0.5 + Math.random() / 2);
-    if (!legacy) {
-      return this.#settle(job, { op: "nack", reason, delayMs: delayMs ?? (queueBackoff ? undefined : usual) });
-    }
-    // An older cluster cannot delay a nack, so the message waits here under its lease.
-    this.#held++;
-    this.#changed();
-    await this.#pause(delayMs ?? usual);
-    await this.#settle(job, { op: "nack", reason });
-    this.#held--;
+    await this.#settle(job, { op: "nack", reason, delayMs: delayMs ?? (queueBackoff ? undefined : usual) });
   }
 
   async #settle({ id, lease }: Job, { op, reason, delayMs }: Verdict): Promise<void> {

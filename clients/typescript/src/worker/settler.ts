@@ -1,4 +1,4 @@
-import { attemptBatch, MAX_ITEMS, outcomeAt } from "../batch.js";
+import { MAX_ITEMS, outcomeAt } from "../batch.js";
 import type { SpoolraftError } from "../errors.js";
 import type { Requests, Settle } from "../requests.js";
 import { Failure, GATEWAY_ERRORS, History, isTemporary, type Limits, mayBeFromGateway, type Pace } from "../retry.js";
@@ -81,7 +81,7 @@ export class Settler {
     // Proxies, metrics and fault rules know a single request by its operation.
     const outcomes = await (settles.length === 1
       ? transport.attempt(requests.settle(settles[0]), pace)
-      : attemptBatch(transport, requests.settleBatch, settles, pace));
+      : transport.attempt(requests.settleBatch(settles), pace));
     this.#inFlight--;
     if (outcomes instanceof Failure && outcomes.tooLargeForProxy && attempts.length > 1) {
       const half = Math.floor(attempts.length / 2);

@@ -84,7 +84,7 @@ class SpoolTest(TransactionTestCase):
                 return real(transport, node, request, *rest)
             if processed:
                 real(transport, node, request, *rest)
-            return Response(status, {"Retry-After-Ms": "100"}, b'{"message":"No."}', False, 0)
+            return Response(status, {"Retry-After-Ms": "100"}, b'{"message":"No."}', 0)
 
         patch = mock.patch.object(Transport, "_exchange", exchange)
         patch.start()
@@ -257,7 +257,7 @@ class BackendTest(SpoolTest):
             def exchange(transport: Transport, node: str, request: Request[Any], *rest: Any) -> Response:
                 if not request.path.endswith("/ack-and-send"):
                     return real(transport, node, request, *rest)
-                return Response(status, {}, json.dumps({"message": "No.", "kind": kind}).encode(), False, 0)
+                return Response(status, {}, json.dumps({"message": "No.", "kind": kind}).encode(), 0)
 
             return mock.patch.object(Transport, "_exchange", exchange)
 

@@ -13,7 +13,7 @@ from django.db import models
 
 from .places import TABLE, table_in
 
-# The spool shares a column that 0.8.0 only prints, so both releases send each other's rows without a migration.
+# The spool shares the column of the task, so that existing tables need no migration.
 FOR_SPOOL = " for spool "
 
 
@@ -22,7 +22,7 @@ class Row(models.Model):
 
     id = models.CharField(primary_key=True, max_length=32)
     backend = models.CharField(max_length=255)  # its alias in TASKS
-    task = models.TextField()  # its dotted path and, unless 0.8.0 wrote it, FOR_SPOOL and its spool
+    task = models.TextField()  # its dotted path and, if the row names its spool, FOR_SPOOL and that spool
     payload = models.TextField()
     databases = models.TextField()  # a JSON list of the aliases that have a row for the task, if there are several
     created_at = models.FloatField()

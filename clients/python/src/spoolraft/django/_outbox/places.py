@@ -123,7 +123,7 @@ def _has_tenants(database: str) -> bool:
 
 
 def gather_tenants_rows(database: str) -> None:
-    """Moves to the relays' table the rows that 0.8.0 wrote into the schemas of django-tenants."""
+    """Moves to the relays' table the rows that are stored in the schemas of django-tenants."""
     if not _has_tenants(database):
         return
     tenants = apps.get_model(settings.TENANT_MODEL)._base_manager.using(database)

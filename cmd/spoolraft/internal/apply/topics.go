@@ -40,8 +40,8 @@ func (p *planner) planTopics(files []*queuefile.File) {
 	}
 }
 
-// createTopic includes the subscriptions, so that no publish misses one. Their own steps still follow, because an older
-// node, or a request that is too large, can create only the topic.
+// createTopic includes the subscriptions, so that no publish misses one. Their own steps still follow, because a
+// request that is too large can create only the topic.
 func (p *planner) createTopic(f *queuefile.File, want client.AppliedTopicSettings) {
 	settings, first := convert[client.TopicSettings](want), map[string]client.SubscribeOptions{}
 	for _, s := range f.Topic.Subscriptions {
@@ -51,7 +51,7 @@ func (p *planner) createTopic(f *queuefile.File, want client.AppliedTopicSetting
 		Object: Object{kindTopic, f.Name}, Changes: changes(nil, fieldsOf(want)), Effects: p.effectsOfNewTopic(f, want),
 		run: func(ctx context.Context, api *client.Client) error {
 			_, err := api.CreateTopicWith(ctx, f.Name, settings, first)
-			if e, ok := errors.AsType[*client.Error](err); ok && (e.Status == http.StatusBadRequest || e.Status == http.StatusRequestEntityTooLarge) {
+			if e, ok := errors.AsType[*client.Error](err); ok && e.Status == http.StatusRequestEntityTooLarge {
 				p.warn("the topic %s could not be created together with its subscriptions, so a publish during this run may have missed some", f.Name)
 				_, err = api.CreateTopic(ctx, f.Name, settings)
 			}

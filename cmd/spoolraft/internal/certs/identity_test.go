@@ -86,7 +86,7 @@ func TestUnfitCertificates(t *testing.T) {
 				for _, lenient := range []bool{true, false} { // The first Reload stands for a node's startup, and the second for a certificate renewal.
 					warning, err := i.Reload(lenient)
 					if err != nil || (warning == "") != (want == "") {
-						t.Errorf("for node %q, made by an earlier version: %q, %v", node, warning, err)
+						t.Errorf("for node %q: %q, %v", node, warning, err)
 					}
 				}
 			}

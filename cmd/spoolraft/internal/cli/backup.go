@@ -113,7 +113,7 @@ func (r *remote) backUpInto(c *cobra.Command, api *client.Client, dir string, f 
 			err = prune(dir, name, f.keep)
 		}
 		if err == nil && f.every != 0 {
-			err = confirmIfSupported(ctx, api)
+			err = exit.Partly(api.ConfirmBackup(ctx), "the backup was saved, but the cluster did not record it")
 		}
 		switch {
 		case f.every == 0:

@@ -11,10 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
-	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/snapshot"
 )
@@ -116,18 +114,5 @@ func TestConfirmChecksTheDirectory(t *testing.T) {
 	run(t, "", []string{"backup", dir}, wholeBackup(t))
 	if got, requests := run(t, "", []string{"backup", "confirm", dir}, reply{status: 204}); got.code != exit.Done || len(requests) == 0 {
 		t.Errorf("with a backup: %+v after %d requests", got, len(requests))
-	}
-}
-
-func TestAScheduleToleratesANodeThatCannotRecordBackups(t *testing.T) {
-	for status, tolerated := range map[int]bool{http.StatusNotFound: true, http.StatusForbidden: false} {
-		r := remote{key: "secret", timeout: term.Seconds(time.Minute)}
-		api, err := r.clientOf([]string{newServer(t, &fake{t: t, replies: []reply{{status: status, body: `{"message":"no"}`}}})})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := confirmIfSupported(t.Context(), api); (err == nil) != tolerated {
-			t.Errorf("status %d: %v", status, err)
-		}
 	}
 }

@@ -1,10 +1,7 @@
 package cli
 
 import (
-	"context"
-	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -62,14 +59,4 @@ func checkNewestBackup(dir string) error {
 		return fmt.Errorf("%s lacks the payloads of %d messages. If a node was down, back up again once it has returned", file.Name(), lost.Messages())
 	}
 	return nil
-}
-
-// confirmIfSupported tells the cluster that a scheduled backup was saved. Nodes of earlier releases do not
-// record backups and respond with 404, which confirmIfSupported ignores.
-func confirmIfSupported(ctx context.Context, api *client.Client) error {
-	err := api.ConfirmBackup(ctx)
-	if e, ok := errors.AsType[*client.Error](err); ok && e.Status == http.StatusNotFound {
-		return nil
-	}
-	return exit.Partly(err, "the backup was saved, but the cluster did not record it")
 }

@@ -35,13 +35,6 @@ func TestPeekSearchesPayloads(t *testing.T) {
 	s.exits(exit.Usage, "needs a text", "", "peek orders --contains", "\xff")
 }
 
-func TestPeekNamesAServerThatCannotSearch(t *testing.T) {
-	got, _ := run(t, "", []string{"peek", "orders", "--contains", "x"}, reply{status: 404, body: `{"message":"There is no such path."}`})
-	if got.code != 1 || !strings.Contains(got.stderr, "newer than 0.9.0") {
-		t.Errorf("got %+v", got)
-	}
-}
-
 func TestSpoolGetPrintsOnlyWhatItGot(t *testing.T) {
 	for body, want := range map[string]string{
 		`{"name":"shop","suspended":false,"queueCount":2,"stats":{"total":7,"dataBytes":28}}`: "Name shop State active Queues 2 Messages 7 Data bytes 28",

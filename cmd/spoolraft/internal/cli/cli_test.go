@@ -195,7 +195,7 @@ func TestOutput(t *testing.T) {
 		{"inspect", "inspect h1", "", []reply{inspected}},
 		{"inspect-json", "inspect h1 --json", "", []reply{inspected}},
 		{"peek", "peek jobs --count 2", "", []reply{{status: 200, body: `{"items":[` + messageJSON + `,` + messageJSON + `]}`}, inspected, refusal(410, "stale_token")}},
-		{"recover", "recover h1 --delay 1d", "", []reply{{status: 204}, {status: 200, body: `{"features":["delivery","expiry"]}`}}},
+		{"recover", "recover h1 --delay 1d", "", []reply{{status: 204}}},
 		{"messages", "messages jobs --state pending", "", []reply{{status: 200, body: `{"items":[` + messageJSON + `],"next":"1-1"}`}}},
 		{"faults-add", "faults add delay --when after --operation send --queue jobs --delay 250ms --probability 0.3 --count 5 --seed 7", "", []reply{{status: 201, body: faultJSON}}},
 		{"faults-add-plain", "faults add drop --spool other --json", "", []reply{{status: 201, body: faultJSON}}},

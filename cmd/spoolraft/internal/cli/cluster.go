@@ -177,8 +177,7 @@ func stateOf(n client.Node) string {
 	}
 }
 
-// maxVoterLag is the lag beyond which a voter is shown as catching up. Earlier releases count it as
-// unhealthy.
+// maxVoterLag is the lag beyond which a voter is shown as catching up.
 const maxVoterLag = 4096
 
 // maxClockOffsetMs is how far the clock of a node may be off if the node is to become a voter.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -33,9 +32,9 @@ next upgrade is held again. See docs/operations/upgrades.md.`,
 	}
 	return r.spoolless(c, func(c *cobra.Command, api *client.Client, _ []string) error {
 		version, err := api.FinishUpgrade(c.Context())
-		if metStoppedOrOldNode(err) {
+		if metStoppedNode(err) {
 			if o, unknown := r.status(c.Context(), api, time.Now().Add(surveyTimeout)); unknown == nil {
-				return exit.Failure{Err: fmt.Errorf("nothing was changed. Every member must be up and run 0.8.0 or later. Check them and the --api addresses, and then retry: %s", versionsAndStates(o))}
+				return exit.Failure{Err: fmt.Errorf("nothing was changed. Every member must be up and run the new release. Check them and the --api addresses, and then retry: %s", versionsAndStates(o))}
 			}
 		}
 		if answeredByOldNode := err == nil && version < int(fsm.LastVersion); answeredByOldNode {
@@ -60,14 +59,11 @@ func (r *remote) upgradeHasBegun(ctx context.Context, api *client.Client) (clien
 	return o, err == nil && slices.ContainsFunc(o.Nodes, func(n client.Node) bool { return n.Version == Version })
 }
 
-// metStoppedOrOldNode reports whether a request changed nothing, and ended at a node that could not explain why.
+// metStoppedNode reports whether a request changed nothing, and ended at a node that did not respond.
 // The client tries each address, and returns only the last error.
-func metStoppedOrOldNode(err error) bool {
+func metStoppedNode(err error) bool {
 	call, ok := errors.AsType[*client.Error](err)
-	if !ok || call.Outcome == client.Unknown {
-		return false
-	}
-	return call.Status == 0 || call.Status == http.StatusNotFound
+	return ok && call.Outcome != client.Unknown && call.Status == 0
 }
 
 func versionsAndStates(o client.Cluster) string {

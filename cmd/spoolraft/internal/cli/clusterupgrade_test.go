@@ -1,11 +1,13 @@
 package cli
 
 import (
+	"fmt"
 	"net/http/httptest"
 	"strings"
 	"testing"
 
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
@@ -16,15 +18,10 @@ func TestFinishUpgradeNamesTheMemberAtTheLastAddress(t *testing.T) {
 		return server.URL
 	}
 	pending := refusal(503, "upgrade_pending")
-	mixed := clusterReply(true, 2, 2, nodeJSON(1, "leader", true), strings.Replace(nodeJSON(2, "voter", true), "v1.0.0", "0.7.0", 1))
-	for want, addresses := range map[string]string{
-		"n3 is not heard of for 1m1s":  serve(pending, twoOfThree) + "," + parts.RefusingURL(t),
-		"n2 is up, with version 0.7.0": serve(pending, mixed) + "," + serve(refusal(404, ""), mixed),
-	} {
-		got := runAlone("", []string{"cluster", "finish-upgrade", "--key", "secret", "--api", addresses})
-		if got.code != exit.Failed || !strings.Contains(got.stderr, want) {
-			t.Errorf("got %+v, want %q", got, want)
-		}
+	addresses := serve(pending, twoOfThree) + "," + parts.RefusingURL(t)
+	got := runAlone("", []string{"cluster", "finish-upgrade", "--key", "secret", "--api", addresses})
+	if want := "n3 is not heard of for 1m1s"; got.code != exit.Failed || !strings.Contains(got.stderr, want) {
+		t.Errorf("got %+v, want %q", got, want)
 	}
 }
 
@@ -32,9 +29,9 @@ func TestAnOldNodeCannotFinishAnUpgradeToANewerRelease(t *testing.T) {
 	for other, want := range map[string]struct {
 		code int
 		text string
-	}{"v1.0.0": {0, `"logVersion"`}, "0.8.0": {0, `"logVersion"`}, Version: {exit.Failed, "n2 is up, with version " + Version}} {
+	}{"v1.0.0": {0, `"logVersion"`}, "0.10.0": {0, `"logVersion"`}, Version: {exit.Failed, "n2 is up, with version " + Version}} {
 		status := clusterReply(true, 2, 2, nodeJSON(1, "leader", true), strings.Replace(nodeJSON(2, "voter", true), "v1.0.0", other, 1))
-		server := httptest.NewServer(&fake{t: t, replies: []reply{{status: 200, body: `{"logVersion":31}`}, status}})
+		server := httptest.NewServer(&fake{t: t, replies: []reply{{status: 200, body: fmt.Sprintf(`{"logVersion":%d}`, fsm.LastVersion-1)}, status}})
 		t.Cleanup(server.Close)
 		got := runAlone("", []string{"cluster", "finish-upgrade", "--json", "--key", "secret", "--api", server.URL})
 		if got.code != want.code || !strings.Contains(got.stdout+got.stderr, want.text) {

@@ -88,8 +88,7 @@ type deliveryJSON struct {
 	PayloadBase64     []byte            `json:"payloadBase64,omitempty"` // set for any other payload
 }
 
-// warnOfSQSFields says once if the JSON output lacks something. It cannot have a field for that, because the import of
-// release 0.8.0 rejects unknown fields.
+// warnOfSQSFields says once if the JSON output lacks something.
 func (r *remote) warnOfSQSFields(stderr io.Writer) {
 	if r.json && r.answer.sqsOmitted.Load() && !r.warnedOfSQS {
 		r.warnedOfSQS = true

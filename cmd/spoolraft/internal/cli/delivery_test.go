@@ -215,21 +215,6 @@ func TestRecoveryOfMessagesThatExpireSoon(t *testing.T) {
 	}
 }
 
-func TestRestartOfRetentionWarnsBeforeTheUpgrade(t *testing.T) {
-	for command, accepted := range map[string]reply{
-		"recover h1 --restart-retention":                         {status: 204},
-		"recover h1 --delay 1":                                   {status: 204},
-		"queue recover jobs --restart-retention --detach --json": {status: 201, body: jobJSON("recover", "running", 0)},
-	} {
-		for features, warns := range map[string]bool{`["delivery"]`: true, `["delivery","expiry"]`: false} {
-			got, _ := run(t, "", strings.Fields(command), accepted, reply{status: 200, body: `{"features":` + features + `}`})
-			if got.code != exit.Done || strings.Contains(got.stderr, "keep their expiry times") != warns || strings.Contains(got.stdout, "features") {
-				t.Errorf("%s with the features %s: %+v", command, features, got)
-			}
-		}
-	}
-}
-
 func TestRateNotations(t *testing.T) {
 	for text, want := range map[string]rateFlag{
 		"100/s": {IntervalMicros: 10_000, Burst: 100}, "100 / s burst 500": {IntervalMicros: 10_000, Burst: 500},

@@ -51,7 +51,6 @@ func TestExitCodes(t *testing.T) {
 		{"redirect", "send q x", []reply{{status: 307, header: map[string]string{"Location": "/"}}}, exit.Unknown, 1, "307"},
 		{"nothing received", "recv q", []reply{{status: 204}}, exit.Nothing, 1, ""},
 		{"lost receive", "recv q", []reply{{drop: true}, leased("x")}, exit.Done, 2, "retrying"},
-		{"lost receive without receive keys", "recv q", []reply{refusal(400, ""), {drop: true}}, exit.Unknown, 2, "when its lease expires"},
 		{"unconfirmed ack", "ack l", []reply{refusal(500, "operation_unconfirmed")}, exit.Unknown, 1, "Repeat the command"},
 		{"ack after receive refused", "recv q --ack", []reply{leased("x"), refusal(410, "stale_token")}, exit.Unknown, 2, "was printed, but may be delivered again"},
 		{"second receive refused", "recv q --count 2", []reply{leased("x"), refusal(429, "rate_limited")}, exit.Unknown, 2, "messages received: 1"},

@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 
@@ -135,9 +134,6 @@ func liveMessages(ctx context.Context, api *client.Client, queues []string) (map
 				return nil, err
 			}
 			for _, m := range page.Items {
-				if m.StableID == "" {
-					return nil, exit.Failure{Err: errors.New("its messages have no stable ids. Upgrade every node of the cluster")}
-				}
 				live[fsm.FingerprintOf(m.StableID)] = true
 			}
 			list.After = page.Next

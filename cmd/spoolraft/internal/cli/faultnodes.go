@@ -98,7 +98,7 @@ func (s faultSet) add(ctx context.Context, rule client.FaultRule, nodes []*fault
 func (s faultSet) nextID() string {
 	next := uint64(1)
 	for _, n := range s.nodes {
-		id, _ := strconv.ParseUint(n.state.NextID, 10, 64) // An older node reports none.
+		id, _ := strconv.ParseUint(n.state.NextID, 10, 64) // The node has formatted it.
 		next = max(next, id)
 	}
 	return strconv.FormatUint(next, 10)

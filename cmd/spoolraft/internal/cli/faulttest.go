@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -177,9 +176,6 @@ func (t *trialFlags) connect(c *cobra.Command) (*faulttest.Target, error) {
 	for _, n := range set.nodes {
 		if err := n.refresh(c.Context()); err != nil {
 			return nil, set.at(n, err)
-		}
-		if n.state.NextID == "" {
-			return nil, exit.Failure{Err: fmt.Errorf("%s runs a release without faults test: upgrade it, or omit --api", n.address)}
 		}
 		if len(n.state.Items) > 0 {
 			term.Notef(c.ErrOrStderr(), "warning: %s has other fault rules, which may change the results", n.address)

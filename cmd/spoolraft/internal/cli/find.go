@@ -85,8 +85,7 @@ func search(ctx context.Context, api *client.Client, l client.Lookup, follow boo
 
 const (
 	noSuchMessage = "no such message in this spool. A search finds a deduplication key only within its window, and only while its queue or topic exists"
-	channelLimits = ". It finds a channel's key only if the channel still exists, has a single step, which enqueues or publishes, and uses the replicated store. " +
-		"A channel's key from before the upgrade to 0.7.0 is not found either"
+	channelLimits = ". It finds a channel's key only if the channel still exists, has a single step, which enqueues or publishes, and uses the replicated store"
 )
 
 func printFound(c *cobra.Command, found []client.Found, wide bool) error {

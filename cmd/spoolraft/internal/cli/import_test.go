@@ -97,7 +97,7 @@ func TestEditedImport(t *testing.T) {
 		"sorted":   {"a a b c", "a b a c"},
 		"repeated": {"a a b a c", "a b a c a"},
 	} {
-		for _, keyBy := range []string{"content", "position"} { // Earlier releases used line numbers as deduplication keys.
+		for _, keyBy := range []string{"content", "position"} { // The first import may have used line numbers as deduplication keys.
 			s.ok("queue create --dedup-window 1h", queue+keyBy)
 			s.exits(exit.Done, "", "a\nb\na\nc\n", "send --lines --dedup-key k --key-by", keyBy, queue+keyBy)
 			s.exits(exit.Done, "", strings.ReplaceAll(tt.second, " ", "\n"), "send --lines --dedup-key k", queue+keyBy)

@@ -129,9 +129,6 @@ func jobCommand(j client.Job, c *cobra.Command) *cobra.Command {
 		} else {
 			err = printJobs(c.OutOrStdout(), now)
 		}
-		if j.RestartRetention {
-			warnOfPartialRestart(c, api)
-		}
 		if err = cmp.Or(err, jobOutcome(now)); err != nil || j.Action != client.MoveAll || j.State != "" || now.Running() {
 			return err
 		}

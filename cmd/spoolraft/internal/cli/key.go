@@ -89,9 +89,6 @@ their --keys file when it changes.`,
 		if err := addToFile(file, made); err != nil {
 			return err
 		}
-		if slices.Contains(scopes, "peek") {
-			noteWarning(c.ErrOrStderr(), "a node of 0.9.0 or earlier rejects a key file with the scope peek, so give it to the nodes only after their upgrade is finished")
-		}
 		return r.printKey(c, key, made)
 	}
 	return create

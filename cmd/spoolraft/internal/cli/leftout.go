@@ -82,7 +82,7 @@ func noteOtherStates(c *cobra.Command, api *client.Client, queue string, list cl
 // after a job that was not restricted to one message state.
 //
 // The server counts the skipped messages only for a redrive, which returns messages to the queues in which
-// they failed, and only in a fully upgraded cluster. reportPassedOver therefore does its own count, of the
+// they failed. reportPassedOver therefore does its own count, of the
 // messages that remain in the queue and are older than the job. After a redrive, it returns an error for
 // such messages. After any other move it only prints a note, because a move from a queue with consumers
 // normally leaves some messages behind. After a job for one tenant, it prints a note without a count.

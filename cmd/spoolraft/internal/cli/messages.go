@@ -155,9 +155,6 @@ warns, and at a terminal it offers to restart retention.`,
 			return time.Now(), at
 		})
 		err := api.RecoverWith(c.Context(), args[0], o)
-		if err == nil && (o.RestartRetention || delay > 0) {
-			warnOfPartialRestart(c, api)
-		}
 		return advise(err, "Repeat the command. If it then reports stale_token, this attempt succeeded or the message has changed.")
 	})
 }

@@ -2,12 +2,9 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"io"
-	"net/http"
 
 	"github.com/spoolraft/spoolraft/client"
-	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 )
 
@@ -27,9 +24,6 @@ type payloadSearch struct {
 // list returns the next matches. Its page has no successor once the search has reached its bound.
 func (s *payloadSearch) list(ctx context.Context, list client.MessageList) (client.Page[client.MessageInfo], error) {
 	step, err := s.api.SearchMessages(ctx, s.queue, s.text, list)
-	if refusal, ok := errors.AsType[*client.Error](err); ok && refusal.Status == http.StatusNotFound && refusal.Kind == "" {
-		err = exit.Failure{Err: errors.New("the server cannot search payloads: --contains needs a server newer than 0.9.0")}
-	}
 	if err != nil {
 		return step.Page, err
 	}

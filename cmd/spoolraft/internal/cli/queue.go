@@ -91,9 +91,7 @@ func sqsRows(q *client.SQSQueue) (rows [][]string) {
 
 // countRows returns the table rows for a queue's message counts and consumer activity.
 func countRows(s client.Counts) (rows [][]string) {
-	if !s.SampledAt.IsZero() { // The first release reports no counts.
-		rows = optional(rows, "Messages", fmt.Sprintf("%d: %d visible, %d pending, %d delayed, %d failed", s.Total, s.Visible, s.Pending, s.Delayed, s.Failed))
-	}
+	rows = optional(rows, "Messages", fmt.Sprintf("%d: %d visible, %d pending, %d delayed, %d failed", s.Total, s.Visible, s.Pending, s.Delayed, s.Failed))
 	if s.Groups > 0 {
 		rows = optional(rows, "Groups", fmt.Sprintf("%d: %d ready, %d blocked by a failed message", s.Groups, s.ReadyGroups, s.FailedGroups))
 	}
@@ -193,13 +191,9 @@ func queueListCommand() *cobra.Command {
 		}
 		rows := [][]string{{"NAME", "STATE", "LEASE", "RETRIES", "WINDOW", "RETENTION", "RATE LIMIT", "CREATED", "MESSAGES", "FAILED"}}
 		for _, q := range page.Items {
-			messages, failed := "-", "-"
-			if !q.Stats.SampledAt.IsZero() { // An older server reports no counts.
-				messages, failed = count(q.Stats.Total), count(q.Stats.Failed)
-			}
 			rows = append(rows, []string{
 				q.Name, queueState(q.Queue), term.Span(q.Settings.LeaseTimeoutSeconds), retries(q.Settings), term.Span(q.Settings.DedupWindowSeconds),
-				term.Span(q.Settings.EffectiveRetentionSeconds), rate(q.Settings.RecvRateLimit), q.CreatedAt.Format(time.RFC3339), messages, failed,
+				term.Span(q.Settings.EffectiveRetentionSeconds), rate(q.Settings.RecvRateLimit), q.CreatedAt.Format(time.RFC3339), count(q.Stats.Total), count(q.Stats.Failed),
 			})
 		}
 		more(c.ErrOrStderr(), page.Next)

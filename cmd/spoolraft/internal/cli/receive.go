@@ -190,11 +190,6 @@ func (r *receiver) next(ctx context.Context) ([]*client.Delivery, error) {
 	var lost error // the error of an attempt that may have leased messages
 	if errors.Is(err, client.Unknown) {
 		if lost = err; ctx.Err() == nil && !r.follow {
-			// The client omits the receive's idempotency key for older clusters. Without the key, a retry would lease
-			// other messages instead of returning the same ones.
-			if !r.answer.keyed.Load() {
-				return nil, advise(err, "A message may be leased. It is delivered again when its lease expires.")
-			}
 			term.Notef(r.stderr, "retrying: %s", term.OneLine(err))
 			deliveries, err = r.request(ctx, r.patient, key)
 		}
@@ -301,7 +296,7 @@ func (r *receiver) print(d *client.Delivery, first bool) error {
 		_, err := r.stdout.Write(append(d.Payload, separators.Replace(r.separator)...))
 		return exit.OutputError(err)
 	case r.json:
-		stableID, _ := d.StableID() // An older cluster sends none, and the field is then left out.
+		stableID, _ := d.StableID() // A node always sends one.
 		return term.PrintJSON(r.stdout, deliveryJSON{
 			ID: d.ID, Retries: d.Retries, CreatedAt: term.Instant(d.CreatedAt, ""), Lease: d.Lease, LeaseExpiresAt: term.Instant(d.LeaseExpiresAt, ""),
 			Traceparent: d.Traceparent, StableID: stableID, FirstID: d.FirstID, FirstCreatedAt: term.Instant(d.FirstCreatedAt, ""),

@@ -11,7 +11,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"path"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -191,9 +190,6 @@ func newTransport(roots *x509.CertPool) *trustingTransport {
 // Payloads and backups are not recorded.
 type responseRecorder struct {
 	body atomic.Pointer[bytes.Buffer]
-	// keyed is set if the last receive had a receive key, an idempotency key that makes a receive safe to
-	// repeat. The client omits the key for older clusters.
-	keyed atomic.Bool
 	// uninformed names the nodes that may have missed a change of permissions, if a response has listed any.
 	uninformed atomic.Pointer[string]
 	// sqsOmitted is set if a response had a message of which SQS consumers see more.
@@ -221,9 +217,6 @@ func (a *responseRecorder) RoundTrip(r *http.Request) (*http.Response, error) {
 	next := cmp.Or(a.trusting, transport)
 	if r.Method == http.MethodHead {
 		return next.RoundTrip(r) // The client sends HEAD requests in the background to find the leader. Do not record their responses.
-	}
-	if strings.HasPrefix(path.Base(r.URL.Path), "recv") {
-		a.keyed.Store(r.URL.Query().Has("receiveKey"))
 	}
 	res, err := next.RoundTrip(r)
 	if err != nil {

@@ -4,13 +4,11 @@ import (
 	"bufio"
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 )
 
@@ -51,16 +49,4 @@ func offerRestart(c *cobra.Command, what string, expiry func(context.Context) (n
 	fmt.Fprint(stderr, "Restart retention with this recovery? [Y/n] ")
 	answer, err := bufio.NewReader(c.InOrStdin()).ReadString('\n')
 	return err == nil && strings.HasPrefix("yes", strings.ToLower(strings.TrimSpace(answer)))
-}
-
-// warnOfPartialRestart warns if the cluster is not fully upgraded. When such a cluster recovers a failed
-// message, it can restart the retention of that message, but not of the later messages in the same group.
-// This is not an error, because a recovery that worked in earlier releases must keep working.
-func warnOfPartialRestart(c *cobra.Command, api *client.Client) {
-	ctx, cancel := context.WithTimeout(c.Context(), time.Duration(attemptTimeout))
-	defer cancel()
-	if features, _ := api.Features(ctx); !slices.Contains(features, "expiry") {
-		term.Notef(c.ErrOrStderr(), "warning: the cluster does not report that every node is upgraded, so retention restarts only for recovered messages. "+
-			"Later messages of their ordered groups keep their expiry times. To keep those longer, run \"spoolraft queue update QUEUE --retention DURATION\"")
-	}
 }

@@ -95,7 +95,7 @@ func TestTenantsImportTheSameLines(t *testing.T) {
 		s := newShell(t)
 		s.ok("queue create q --dedup-window 1h")
 		send := "send q --lines --dedup-key monday" + keyBy + " --tenant "
-		s.exits(exit.Done, "", "x\ny\n", send+"a --shared-keys") // An older release got this far.
+		s.exits(exit.Done, "", "x\ny\n", send+"a --shared-keys") // An import without the tenant in its keys got this far.
 		for _, tenant := range []string{"a", "b", "c", "a", "b"} {
 			s.exits(exit.Done, "", "x\ny\nx\n", send+tenant)
 			if got := s.messages("peek q --all --tenant " + tenant); len(got) != 3 {

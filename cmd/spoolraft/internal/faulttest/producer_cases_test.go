@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// The manual's number of attempts rests on these limits. Higher ones would also fail producers that passed in
-// 0.7.0, if their attempts count for the whole run.
+// The manual's number of attempts rests on these limits. Higher ones would also fail producers that follow
+// it, if their attempts count for the whole run.
 func TestCasesFailFewAttempts(t *testing.T) {
 	limits := map[string]int{"500": 6, "502": 6, "504": 6, "503": 4, "all": 7, "items": 6}
 	for seed := range uint32(100) {

@@ -92,7 +92,7 @@ func seen(v Verdict, outcome string) string {
 	return ""
 }
 
-// repeatMistake explains a repeat. It names both causes only if the cluster cannot tell, as with SQS or an older node.
+// repeatMistake explains a repeat. It names both causes only if the cluster cannot tell, as with SQS.
 func (c producerCase) repeatMistake(v Verdict) string {
 	switch {
 	case v.ignoredKeys > 0:

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"time"
 
@@ -53,11 +52,7 @@ func (t *Producer) runCase(ctx context.Context, c producerCase) (result Result, 
 			return result, err
 		}
 	}
-	err = r.script.arm(ctx)
-	if e, ok := errors.AsType[*client.Error](err); ok && e.Status == http.StatusBadRequest && t.cluster == nil {
-		return leftOut(c.name, "A node runs a release without this fault. Upgrade it, or omit --api."), nil
-	}
-	if err != nil {
+	if err := r.script.arm(ctx); err != nil {
 		return result, err
 	}
 	return r.produce(ctx)

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net/http"
 	"regexp"
 	"slices"
 	"strconv"
@@ -33,8 +32,7 @@ func (im *importer) importBatch(ctx context.Context, stdin io.Reader, file strin
 		return inputError(err)
 	}
 	var entries []entry
-	var kept []int // the entries that keep the time of an exported message
-	early := 0     // exported messages whose copies are due before their originals
+	early := 0 // exported messages whose copies are due before their originals
 	var lost unkept
 	err = parseBatch(text, func(item batchItem, line int) error {
 		if err := item.VisibleAt.err; err != nil && !im.dropTimes {
@@ -47,7 +45,7 @@ func (im *importer) importBatch(ctx context.Context, stdin io.Reader, file strin
 		e := entry{Message: item.message(), line: line, item: len(entries) + 1}
 		if item.stillWaits() && !im.dropTimes {
 			if im.keepTimes || !item.hasFailed() {
-				e.DeliverAt, kept = item.VisibleAt.Time, append(kept, len(entries))
+				e.DeliverAt = item.VisibleAt.Time
 			} else {
 				early++
 			}
@@ -66,13 +64,6 @@ func (im *importer) importBatch(ctx context.Context, stdin io.Reader, file strin
 	if err != nil {
 		return inputError(err)
 	}
-	if len(kept) > 0 && im.lacksDeliveryTimes(ctx) {
-		for _, i := range kept {
-			if err := entries[i].turnTimeIntoDelay(); err != nil {
-				return err
-			}
-		}
-	}
 	if early > 0 {
 		term.Notef(im.report.stderr, "warning: the export has delayed messages (%d) in a backoff, whose copies are visible at once. With --keep-times, they wait until their times", early)
 	}
@@ -87,23 +78,6 @@ func (im *importer) importBatch(ctx context.Context, stdin io.Reader, file strin
 		err = cmp.Or(err, im.report.printResult(e, client.Result{Err: errNotSent}))
 	}
 	return im.report.finish(err)
-}
-
-// lacksDeliveryTimes reports whether the cluster is known to be too old for them. The sends report any other error.
-func (im *importer) lacksDeliveryTimes(ctx context.Context) bool {
-	features, err := im.api.Features(ctx)
-	if failure, ok := errors.AsType[*client.Error](err); ok {
-		return failure.Status == http.StatusNotFound
-	}
-	return err == nil && !slices.Contains(features, "deliveryTimes")
-}
-
-func (e *entry) turnTimeIntoDelay() error {
-	e.Delay, e.DeliverAt = max(time.Until(e.DeliverAt), 0), time.Time{}
-	if e.Delay > fsm.MaxDelaySeconds*time.Second {
-		return exit.Usagef("nothing was sent, because item %d waits for more than a week, which this cluster does not support yet. Upgrade it, or add --drop-times", e.item)
-	}
-	return nil
 }
 
 const batchExample = `{"items": [{"payload": "hello", "dedupString": "order-1"}]}`
@@ -177,7 +151,7 @@ func (item batchItem) identity() (content []byte) {
 	for _, name := range slices.Sorted(maps.Keys(item.Attributes)) {
 		parts = append(parts, name, item.Attributes[name])
 	}
-	if item.Tenant != "" { // Omit an empty tenant, so that such an item gets the same key as in earlier releases.
+	if item.Tenant != "" { // Omit an empty tenant, because the stored keys of such items have none.
 		parts = append(parts, item.Tenant)
 	}
 	if !item.DeliverAt.IsZero() { // The space tells it from a tenant.

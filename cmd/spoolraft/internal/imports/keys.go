@@ -44,7 +44,7 @@ func lineContent(line []byte) []byte {
 type importKeys struct {
 	prefix  string
 	seen    map[contentID]int   // how often each content has occurred
-	earlier map[contentID][]int // for each content, the lines that an older release's import stored under keys based on line numbers
+	earlier map[contentID][]int // for each content, the lines that an earlier import stored under keys based on line numbers
 }
 
 func newImportKeys(prefix string) importKeys {
@@ -72,8 +72,8 @@ const probeLines = 4
 
 var errConsumed = errors.New("some of its messages have already left the queue")
 
-// adoptPositionKeys lets this import resume an import that an earlier release began. Earlier releases
-// built each deduplication key from the prefix and the line number. adoptPositionKeys reads the messages
+// adoptPositionKeys lets this import resume an import whose deduplication keys consist of
+// the prefix and the line number. adoptPositionKeys reads the messages
 // that are stored under such keys, and records their contents and line numbers in keys.earlier.
 // [importKeys.ofContent] can then find a line's old key by its content, even if the line has moved within
 // the input. firstLine is the line number of the input's first message.
@@ -118,7 +118,7 @@ func (im *importer) lookupFailed(err error) error {
 	if !cannotLookUp(err) {
 		return err
 	}
-	term.Notef(im.report.stderr, "cannot check whether an older spoolraft began this import, because that requires the read scope. "+
+	term.Notef(im.report.stderr, "cannot check whether an earlier import used line numbers as keys, because that requires the read scope. "+
 		"If it did, its lines are stored again unless you use --key-by position. --key-by content skips this check")
 	return nil
 }

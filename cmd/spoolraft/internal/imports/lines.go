@@ -110,9 +110,8 @@ func (im *importer) entriesOf(ctx context.Context, lines []textfile.Line) ([]ent
 
 // keysOf returns the deduplication keys of the next lines.
 func (im *importer) keysOf(ctx context.Context, from importKeys, entries []entry) ([]string, error) {
-	// Earlier releases built deduplication keys from line numbers. Before the first message, look for such
-	// keys, so that lines which such a release already imported are not stored again. Skip this for a topic,
-	// because those releases had no topics.
+	// An earlier import may have built its deduplication keys from line numbers. Before the first message, look
+	// for such keys, so that its lines are not stored again. Only a queue can be searched for them.
 	if im.keyBy == "" && !im.to.IsTopic && im.report.sent == 0 {
 		if err := im.adoptPositionKeys(ctx, from, entries[0].line); err != nil {
 			return nil, err

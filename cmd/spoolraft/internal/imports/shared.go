@@ -2,11 +2,9 @@ package imports
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"sync/atomic"
 
-	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/parallel"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 )
@@ -14,8 +12,7 @@ import (
 // sampledLines is about how many lines of each read are looked up until a [sharedImport] is found.
 const sampledLines = 200
 
-// sharedImport is an earlier import of the same name whose keys lack the tenant, as those of an older
-// release do.
+// sharedImport is an earlier import of the same name whose keys lack the tenant.
 type sharedImport struct {
 	keys   importKeys
 	found  atomic.Bool
@@ -40,7 +37,7 @@ func (im *importer) adoptSharedKeys(ctx context.Context, entries []entry, keys [
 		}
 	}
 	if im.to.IsTopic || cannotLookUp(err) {
-		// New keys would store an older release's import a second time.
+		// New keys would store such an import a second time.
 		term.Notef(im.report.stderr, "warning: the tenant is left out of the keys, because checking for an earlier import requires a queue and the read scope. "+
 			"Give each tenant its own --dedup-key, or equal lines count as already there")
 		copy(keys, shared)
@@ -51,22 +48,17 @@ func (im *importer) adoptSharedKeys(ctx context.Context, entries []entry, keys [
 
 // storedForTenant reports whether a message was sent with the key, unless it was for another tenant.
 func (im *importer) storedForTenant(ctx context.Context, key string) (bool, error) {
-	for {
-		stored, err := im.findKey(ctx, key)
-		if stored == nil {
-			return false, err
-		}
-		im.shared.found.Store(true)
-		if stored.Handle == "" {
-			im.shared.warned.Do(func() {
-				term.Notef(im.report.stderr, "warning: an earlier import of this name has no tenant in its keys, and %v. "+
-					"Those lines count as already there. If that import was for another tenant, use a new --dedup-key", errConsumed)
-			})
-			return true, nil
-		}
-		// The lookup of an older server does not name the tenant.
-		if m, err := im.api.Inspect(ctx, stored.Handle); !errors.Is(err, client.StaleToken) {
-			return m.Tenant == im.template.Tenant, err
-		}
+	stored, err := im.findKey(ctx, key)
+	if stored == nil {
+		return false, err
 	}
+	im.shared.found.Store(true)
+	if stored.Handle == "" {
+		im.shared.warned.Do(func() {
+			term.Notef(im.report.stderr, "warning: an earlier import of this name has no tenant in its keys, and %v. "+
+				"Those lines count as already there. If that import was for another tenant, use a new --dedup-key", errConsumed)
+		})
+		return true, nil
+	}
+	return stored.Tenant == im.template.Tenant, nil
 }

@@ -31,12 +31,12 @@ func (u unkept) warn(stderr io.Writer) {
 	}
 }
 
-// explainProvenance says what to do if the error may be a refusal of provenances, which an older server cannot explain.
+// explainProvenance says what to do if the error may be a refusal of provenances.
 func explainProvenance(stderr io.Writer, entries []entry, err error) {
 	e, ok := errors.AsType[*client.Error](err)
-	refused := ok && (e.Status == http.StatusBadRequest || e.Status == http.StatusForbidden) && e.Kind != client.DedupDisabled
+	refused := ok && e.Status == http.StatusForbidden
 	if refused && slices.ContainsFunc(entries, func(e entry) bool { return e.Provenance != nil }) {
-		term.Notef(stderr, "the export has topics, SNS notifications or SQS fields, which need a key with the admin scope and a server newer than 0.8.0. "+
+		term.Notef(stderr, "the export has topics, SNS notifications or SQS fields, which need a key with the admin scope. "+
 			"--drop-provenance imports the messages without them")
 	}
 }

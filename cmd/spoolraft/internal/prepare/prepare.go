@@ -25,7 +25,7 @@ const (
 	layoutFile   = "cluster.json"
 
 	apiDir         = "api"
-	spareAPIDir    = ".api" // apiDir until the node uses it; earlier installers fail on a visible subdirectory
+	spareAPIDir    = ".api" // apiDir until the node uses it
 	configFile     = "config.yaml"
 	keysFile       = "keys"
 	gossipKeysFile = certs.GossipKeysFile
@@ -225,7 +225,7 @@ func (r Request) certify(dir string, n Node, result Result, ca *certs.Authority)
 		if r.isOutside(c) {
 			continue
 		}
-		if err := c.recordIn(dir); err != nil { // An earlier release has not recorded it.
+		if err := c.recordIn(dir); err != nil { // The directory may have no record of it.
 			return err
 		}
 		issue := ca.Renew

@@ -11,7 +11,7 @@ import (
 )
 
 // signerOnlyFile marks a directory whose ca.crt may hold CAs that are only for clients, such as a company's root.
-// Without it, peers trust all of ca.crt, on which a cluster that an earlier release prepared may depend.
+// Without it, peers trust all of ca.crt, on which the cluster of an unmarked directory may depend.
 const signerOnlyFile = "signer-only"
 
 func authoritiesIn(dir string) certs.Bundle {

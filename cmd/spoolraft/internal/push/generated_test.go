@@ -139,8 +139,8 @@ func (x *trial) percentile(share float64, matches func(*job) bool) float64 {
 	return waits[int(share*float64(len(waits)-1))]
 }
 
-// releasedWaits has the seconds that good messages waited under the better of 0.5.0 and 0.6.0, in the situations in which
-// that comes near the margin. The other situations must do with the margin alone.
+// releasedWaits has the seconds that good messages waited under the better of the first two rejected rules in DESIGN.md,
+// in the situations in which that comes near the margin. The other situations must do with the margin alone.
 var releasedWaits = map[situation]float64{
 	{status: noResponse, fault: "burst", load: "quiet", slots: 1, retention: longRetention}: 1999,
 	{status: noResponse, fault: "burst", load: "quiet", slots: 8, retention: longRetention}: 240,
@@ -164,7 +164,7 @@ func (c comparison) require(name string, measure func(*trial) float64, limit flo
 	}
 }
 
-// nearReleases returns the limit for a wait: a quarter more than the recorded one of the releases, and a margin.
+// nearReleases returns the limit for a wait: a quarter more than the recorded one, and a margin.
 func (s situation) nearReleases(margin float64) float64 { return 1.25*releasedWaits[s] + margin }
 
 // TestGeneratedSituations checks the outcomes in DESIGN.md. The nightly tier runs every situation, and -v prints the worst results.

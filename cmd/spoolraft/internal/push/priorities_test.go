@@ -11,7 +11,7 @@ import (
 	"github.com/spoolraft/spoolraft/internal/scenario"
 )
 
-// blindRule is the rule of 0.7.0, which ignored priorities and counted every age from the send.
+// blindRule is a rule that ignores priorities and counts every age from the send.
 type blindRule struct{ currentRule }
 
 func (r *blindRule) handle(ctx context.Context, d *client.Delivery, post func() int) (client.Op, time.Duration) {
@@ -42,7 +42,7 @@ func urgentSituations() (all []urgentSituation) {
 	return all
 }
 
-// With -v, this prints each result beside that of 0.7.0.
+// With -v, this prints each result beside that of [blindRule].
 func TestGeneratedPriorities(t *testing.T) {
 	for _, s := range scenario.Sample(urgentSituations(), 4) {
 		longestWait := func(r rule) float64 {
@@ -60,7 +60,7 @@ func TestGeneratedPriorities(t *testing.T) {
 			t.Errorf("%+v: a good message waited %.0f s, want at most %.0f", s, wait, limit)
 		}
 		if testing.Verbose() {
-			t.Logf("%+v: %.0f s, and %.0f s in 0.7.0", s, wait, longestWait(&blindRule{currentRule{retryAfter: s.retryAfter}}))
+			t.Logf("%+v: %.0f s, and %.0f s with the blind rule", s, wait, longestWait(&blindRule{currentRule{retryAfter: s.retryAfter}}))
 		}
 	}
 }

@@ -155,7 +155,7 @@ func TestParseRetryAfter(t *testing.T) {
 	}
 }
 
-func post(t *testing.T, server *httptest.Server, d *client.Delivery, headers ...string) (Settlement, error) {
+func post(t *testing.T, server *httptest.Server, d *client.Delivery, headers ...string) (client.Settle, error) {
 	t.Helper()
 	defer server.Close()
 	s, err := New(Config{URL: server.URL + "/jobs?token=hidden", Headers: headers, Spool: "s", Queue: "q"})

@@ -70,7 +70,7 @@ func (s *Service) request(ctx context.Context, d *client.Delivery) *http.Request
 	r, _ := http.NewRequestWithContext(ctx, http.MethodPost, s.config.URL, bytes.NewReader(d.Payload)) // New has checked the address.
 	r.Header = s.header.Clone()
 	id, timestamp := s.webhookID(d), strconv.FormatInt(time.Now().Unix(), 10)
-	stableID, _ := d.StableID() // An older cluster sends none, and the header is then left out.
+	stableID, _ := d.StableID() // A node always sends one.
 	values := map[string]string{
 		"Content-Type":               "application/octet-stream",
 		"User-Agent":                 "spoolraft",

@@ -59,18 +59,11 @@ func New(config Config) (*Service, error) {
 	}}, nil
 }
 
-// Settlement says how to settle a message that was posted.
-type Settlement struct {
-	client.Settle
-	// Busy is whether the service was down or overloaded. Any other failure may be the message's fault.
-	Busy bool
-}
-
 // Post delivers a message and returns its settlement. Unless that is an ack, the error says what went wrong.
 // While the service turns all requests away, Post returns late, unless running has ended.
-func (s *Service) Post(ctx, running context.Context, d *client.Delivery) (Settlement, error) {
+func (s *Service) Post(ctx, running context.Context, d *client.Delivery) (client.Settle, error) {
 	status, retryAfter, err := s.exchange(ctx, d)
-	settle := Settlement{client.Settle{Lease: d.Lease, Op: client.OpRelease}, isBusy(status)}
+	settle := client.Settle{Lease: d.Lease, Op: client.OpRelease}
 	if status <= noResponse && ctx.Err() != nil { // The worker gave up, which says nothing about the service.
 		return settle, err
 	}

@@ -211,7 +211,7 @@ func (x *trial) settle(s settlement) {
 		c.Op, c.HasDelay, s.delay = fsm.OpNack, true, limit-time.Duration(j.dice.Int64N(int64(limit/2)))
 		j.retries++
 	default:
-		c.Op, c.KeepRetention = fsm.OpRelease, s.delay > 0 && x.m.Rules() >= fsm.Refusals
+		c.Op, c.KeepRetention = fsm.OpRelease, s.delay > 0
 	}
 	c.DelaySeconds = uint32((s.delay + time.Second - 1) / time.Second)
 	if x.apply(c).Code != fsm.CodeOK {

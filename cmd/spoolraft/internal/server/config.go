@@ -97,7 +97,7 @@ func (c *Config) AddFlags(f *pflag.FlagSet) {
 	f.StringSliceVar(&c.Join, "join", nil, "gossip addresses (host:port) of the cluster's nodes, separated by commas; may include this node")
 	f.IntVar(&c.Expect, "expect", 0, "number of nodes that bootstrap the cluster; required with --join, otherwise 1")
 	f.StringVar(&c.Bootstrap, "bootstrap", "auto", "`mode` in which nodes without data create a cluster if they find none: auto, as soon as --expect of them meet, or manual, only with spoolraft cluster bootstrap")
-	f.StringVar(&c.Upgrade, flagUpgrade, "auto", "`mode` in which an upgrade becomes permanent: auto, as soon as every node runs the new release, or manual, only with spoolraft cluster finish-upgrade; prefer SPOOLRAFT_UPGRADE, which earlier releases ignore; not allowed in the --config file")
+	f.StringVar(&c.Upgrade, flagUpgrade, "auto", "`mode` in which an upgrade becomes permanent: auto, as soon as every node runs the new release, or manual, only with spoolraft cluster finish-upgrade; not allowed in the --config file")
 	c.Security.addFlags(f)
 	c.SQS.addFlags(f, "listen `address` of the Amazon SQS API, such as :9324; it uses HTTPS if --tls is set (default: off)")
 	f.StringVar(&c.LogStore, "log-store", "wal", "Raft log store: wal or bolt")

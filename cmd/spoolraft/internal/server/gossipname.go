@@ -51,7 +51,7 @@ func hasName(address string) bool {
 }
 
 // gossipAddress returns --gossip with its host name resolved, because memberlist takes any name for all interfaces.
-// Releases up to 0.9.0 resolved no name, so a working cluster may reach this node at another address than the name's.
+// A working cluster may reach this node at another address than the name's.
 // If the settings suggest that, gossipAddress returns --gossip unchanged, and an error with the reason.
 func (c *Config) gossipAddress(m machine) (string, error) {
 	if !hasName(c.Gossip) {

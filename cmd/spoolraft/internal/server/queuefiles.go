@@ -23,10 +23,9 @@ const (
 // the topics and then the schedules, because each kind may refer to the earlier ones. It logs each file
 // that it skips.
 //
-// Earlier releases read only files named *.yaml, and only their first YAML document. An upgraded node may
-// therefore find mistakes in other files or documents that it never noticed before. If hasData is true,
-// meaning that the node has run before, readQueues logs such a mistake and skips the file, so that the
-// node still starts.
+// A node that has data may have run beside a mistake in a *.yml file, or after a file's first YAML document.
+// If hasData is true, meaning that the node has run before, readQueues logs such a mistake and skips the
+// file, so that the node still starts.
 func readQueues(directory string, hasData bool, logger *slog.Logger) ([]queuefile.File, error) {
 	found, err := queuefile.ReadDirectory(cmp.Or(directory, defaultQueues))
 	if directory == "" && errors.Is(err, fs.ErrNotExist) {

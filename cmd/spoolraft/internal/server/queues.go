@@ -106,7 +106,7 @@ func logWaiting(logger *slog.Logger, q queuefile.File, cause error, upgradePendi
 		message = "a topic declared in a file is missing or incomplete until its declared queues exist and all nodes are upgraded"
 	}
 	if q.Schedule != nil {
-		message = "a schedule declared in a file cannot be stored until all nodes support schedules and the cluster has room for it"
+		message = "a schedule declared in a file cannot be stored until all nodes support its settings and the cluster has room for it"
 	}
 	logger.Error(message, q.Kind(), q.Name, "file", q.Path, "upgradePending", upgradePending, "error", cause)
 }

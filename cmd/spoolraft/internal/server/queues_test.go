@@ -96,7 +96,7 @@ func TestQueueFilesAreReadAsWritten(t *testing.T) {
 	}
 }
 
-// Earlier releases ignored some mistakes in queue files. Such a mistake keeps a new node from starting. A
+// A mistake in a *.yml file or in a later YAML document keeps a new node from starting. A
 // node that already has data must still start, because the mistake would otherwise block its upgrade.
 func TestQueueFilesDoNotBlockAnUpgrade(t *testing.T) {
 	for _, files := range []map[string]string{

@@ -95,7 +95,7 @@ type secrets struct {
 	// The map's key is the name of the flag that specifies the file.
 	fingerprints map[string]string
 
-	lenient  bool     // whether the initial load tolerates problems that the first release did not reject; see [storage.MadeLenient]
+	lenient  bool     // whether the initial load tolerates some problems, as the data directory demands; see [storage.MadeLenient]
 	warnings []string // problems that the initial load tolerated, to be logged
 }
 
@@ -109,7 +109,7 @@ type secretFile struct {
 }
 
 // reloader loads the current contents of its files. If it accepts the files in spite of a problem, it
-// returns a warning for the log. If lenient is true, it accepts all files that earlier releases accepted.
+// returns a warning for the log. If lenient is true, it warns of some problems instead of rejecting the files.
 type reloader func(lenient bool) (warning string, err error)
 
 // add calls reload to load the files at paths, and registers the files to be reloaded when they change. It

@@ -6,6 +6,4 @@
 //   - The page loads nothing from another host.
 //   - The page inserts server responses as text, never as markup.
 //   - The API key is stored only in the browser tab.
-//
-// This package is a part of the server. It stays compatible, but applications should use package client.
 package console

@@ -44,7 +44,7 @@ trusts() { grep -qF "$(serial_of "$2/ca.crt")" "$1/ca.crt"; }
 
 trust_each_other() { trusts "$1" "$2" && trusts "$2" "$1"; }
 
-# is_prepared NODE_DIRECTORY FILE succeeds if "cluster prepare" has issued a certificate. Earlier releases kept
+# is_prepared NODE_DIRECTORY FILE succeeds if "cluster prepare" has issued a certificate. A directory may have
 # no list of them, so the names that the command gives count too.
 is_prepared() {
   grep -qsxF "$(serial_of "$2")" "$1/.issued" || text_of "$2" | grep -qE 'spoolraft (API|cluster CA)'
@@ -147,10 +147,7 @@ carry config.yaml '^expect: '
 if grep -q '^tls: api' "$node/config.yaml"; then
   sed -E -i --follow-symlinks 's/^tls: \.([[:space:]]|$)/tls: api\1/' "$etc/config.yaml"
 fi
-# An earlier release refuses to start with a setting that it does not know.
-if settings=$("$bin/spoolraft" serve --help) && [ "${settings#*--bootstrap}" = "$settings" ]; then
-  sed -i --follow-symlinks '/^bootstrap:/d' "$etc/config.yaml"
-elif ! grep -q '^bootstrap:' "$etc/config.yaml" && grep -q '^bootstrap: manual' "$node/config.yaml"; then
+if ! grep -q '^bootstrap:' "$etc/config.yaml" && grep -q '^bootstrap: manual' "$node/config.yaml"; then
   sed -i --follow-symlinks '/^expect:/a bootstrap: manual' "$etc/config.yaml"
 fi
 for file in "$node"/*; do

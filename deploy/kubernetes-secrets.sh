@@ -34,7 +34,7 @@ trusts() { grep -qF "$(serial_of "$2/ca.crt")" "$1/ca.crt"; }
 
 trust_each_other() { trusts "$1" "$2" && trusts "$2" "$1"; }
 
-# is_prepared NODE_DIRECTORY FILE succeeds if "cluster prepare" has issued a certificate. Earlier releases kept
+# is_prepared NODE_DIRECTORY FILE succeeds if "cluster prepare" has issued a certificate. A directory may have
 # no list of them, so the names that the command gives count too.
 is_prepared() {
   grep -qsxF "$(serial_of "$2")" "$1/.issued" || text_of "$2" | grep -qE 'spoolraft (API|cluster CA)'

@@ -57,7 +57,7 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: spoolraft-size
-  # Running pods still need it after a rollback to a chart without it.
+  # It tells a later installation that the volumes may hold a cluster.
   annotations: {helm.sh/resource-policy: keep}
 data:
   # This must equal the number of replicas.
@@ -158,8 +158,8 @@ spec:
             - name: SPOOLRAFT_ADVERTISE
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
             - {name: SPOOLRAFT_JOIN, value: "spoolraft-nodes:7946"}
-            - name: SPOOLRAFT_BOOTSTRAP # A rollback to an earlier chart removes the key.
-              valueFrom: {configMapKeyRef: {name: spoolraft-size, key: bootstrap, optional: true}}
+            - name: SPOOLRAFT_BOOTSTRAP
+              valueFrom: {configMapKeyRef: {name: spoolraft-size, key: bootstrap}}
             - name: SPOOLRAFT_EXPECT
               valueFrom: {configMapKeyRef: {name: spoolraft-size, key: nodes}}
             - {name: SPOOLRAFT_DATA, value: /data}

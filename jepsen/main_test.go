@@ -47,7 +47,6 @@ func TestUsage(t *testing.T) {
 		"long delay":        {"run --link-delay 1s", exitUsage, "between 0 and 100ms"},
 		"backlog elsewhere": {"run --deploy fake --backlog-mib 64", exitUsage, "--workload backlog"},
 		"SQS elsewhere":     {"run --deploy compose --workload sqs-fifo", exitUsage, "--deploy process"},
-		"older delivery":    {"run --older none --workload delivery", exitUsage, "current server"},
 		"extra argument":    {"run --deploy fake fly", exitUsage, "fly"},
 		"matrix of none":    {"matrix --workloads fly -- --deploy fake", exitUsage, `no workload "fly"`},
 		"check nothing":     {"check", exitUsage, "directory"},

@@ -97,10 +97,8 @@ func parse(args []string, errOut io.Writer) (*options, error) {
 		return nil, usageError{fmt.Errorf("--link-delay and --fsync-delay must be between 0 and %v, and require --deploy process", maxDelay)}
 	case o.backlogMiB < minBacklogMiB || o.backlogMiB != defaultBacklogMiB && o.workload != workload.Backlog:
 		return nil, usageError{fmt.Errorf("--backlog-mib must be at least %d and requires --workload backlog", minBacklogMiB)}
-	case (workload.UsesSQS(o.workload) || o.workload == workload.Revocation) && (o.deploy != "process" || o.older != ""):
-		return nil, usageError{fmt.Errorf("the workload %s requires --deploy process and cannot be combined with --older", o.workload)}
-	case workload.RetrySafe(o.workload) && o.older != "":
-		return nil, usageError{fmt.Errorf("the workload %s requires the current server on every node; remove --older", o.workload)}
+	case (workload.UsesSQS(o.workload) || o.workload == workload.Revocation) && o.deploy != "process":
+		return nil, usageError{fmt.Errorf("the workload %s requires --deploy process", o.workload)}
 	case o.plant != "" && !o.canPlant():
 		return nil, usageError{fmt.Errorf("there is no bug %q to plant in --deploy %s", o.plant, o.deploy)}
 	}

@@ -127,8 +127,7 @@ export const queuePath = name => inSpool(`/queues/${encodeURIComponent(name)}`);
 
 export const cluster = signal => read('/v1/cluster', { signal });
 export const stats = (query, signal) => look(inSpool('/stats'), { query, signal });
-export const troubles = (name, query, signal) => look(`${spoolPath(name)}/troubles`, { query, signal })
-  .catch(error => error.status === 404 && !error.kind ? { items: [] } : Promise.reject(error)); // An older node lists no troubles.
+export const troubles = (name, query, signal) => look(`${spoolPath(name)}/troubles`, { query, signal });
 export const explainedQueue = (name, signal) => look(queuePath(name), { headers: { Prefer: 'causes' }, signal });
 export const searchPayloads = async (name, text, query, signal) => (await ask('POST', `${queuePath(name)}/search`, { query, body: JSON.stringify({ text }), signal })).json();
 
@@ -204,8 +203,7 @@ export const deleteKey = id => call('DELETE', `/v1/keys/${id}`);
 
 /** Reads the message of a handle, whose payload may be large. On a busy queue, it may have changed state since it was listed. */
 export function inspect(handle) {
-  const request = path => ask('POST', inSpool(path), { headers: { 'Spooler-Handle': handle }, limit: 4 * patience });
-  return request('/inspect').catch(error => error.status === 410 ? request('/preview') : Promise.reject(error)); // An older leader has no previews.
+  return ask('POST', inSpool('/preview'), { headers: { 'Spooler-Handle': handle }, limit: 4 * patience });
 }
 
 const leave = reader => { reader.cancel().catch(() => {}); }; // it may have broken off by itself
@@ -236,9 +234,7 @@ export const looksLikeId = what => /^([0-9]+-[0-9]+|[0-9a-f]{8}-[0-9a-f]{4}-8[0-
 
 /** Searches by id and by deduplication key. The items are the places where each message has been, in order. */
 export async function find(what, signal) {
-  const search = (route, query, headers) => read(inSpool(route), { query: { handle: 'true', ...query }, headers, signal });
-  const look = (query, headers) => search('/trail', query, headers)
-    .catch(error => error.status === 404 && !error.kind ? search('/messages', query, headers) : Promise.reject(error)); // An older node has no trails.
+  const look = (query, headers) => read(inSpool('/trail'), { query: { handle: 'true', ...query }, headers, signal });
   const found = await Promise.all([look({}, await keyHeader(what)), ...(looksLikeId(what) ? [look({ id: what })] : [])]);
   const all = field => found.flatMap(result => result[field] ?? []);
   return { items: all('items'), publishes: all('publishes'), lostCopies: all('lostCopies'), otherCopiesAcked: found.some(result => result.otherCopiesAcked) };

@@ -10,7 +10,7 @@ const isName = /^[A-Za-z0-9_:-]+$/;
 
 const unknownId = 'This spool has no record of how such a message ended, but another spool may hold it. If you meant a key, its deduplication window may have ended.';
 const limitsOfKeys = 'A key is found only within its deduplication window, and only while its queue, topic or channel exists. '
-  + 'A channel’s key is found only if the channel has a single step, which enqueues or publishes, and uses the replicated store. One from before the upgrade to 0.7.0 is not found either.';
+  + 'A channel’s key is found only if the channel has a single step, which enqueues or publishes, and uses the replicated store.';
 
 /** A message that has moved has several items, and counts once. */
 function countOf(items, publishes) {
@@ -35,7 +35,7 @@ export function findPage({ signal, query, refused, trouble }) {
   };
   const refresh = wrong.shown(async () => {
     const named = list => isName.test(name) ? list(`(?i)${name}`) : Promise.resolve([]);
-    const [trail, ofQueues, ofTopics] = await Promise.all([find(what, signal), named(queueNames), named(topicNames).catch(() => [])]); // An older leader has no topics.
+    const [trail, ofQueues, ofTopics] = await Promise.all([find(what, signal), named(queueNames), named(topicNames)]);
     const exact = [ofQueues.includes(name) && pageOf(name), ofTopics.includes(name) && pageOfTopic(name)].filter(Boolean);
     const { items, publishes, lostCopies, otherCopiesAcked } = trail;
     const isPublish = publishes.length + lostCopies.length > 0 || otherCopiesAcked;

@@ -147,7 +147,7 @@ function formatJSON(text) {
   });
 }
 
-const djangoTask = /^\{(?:"id":"[0-9a-f]{32}",)?"task":"([\w.]+)",(?="args":)/; // Release 0.7.0 put the id first.
+const djangoTask = /^\{(?:"id":"[0-9a-f]{32}",)?"task":"([\w.]+)",(?="args":)/; // A stored task may have its id first.
 
 /** Lets compact JSON wrap between its members. */
 const breakable = text => text.split(/(?<=[,:])/).flatMap(part => [part, h('wbr')]);

@@ -16,7 +16,7 @@ const columns = [['Queue', 'name two', 'name'], ['Messages', 'n', 'total'], ['Vi
   ['Last receive', 'n', 'lastReceiveAt'], ['Sent/s', 'n rare', 'addedTotal'], ['Acked/s', 'n rare', 'ackedTotal']];
 const orders = [['Trouble', '', ''], ...columns, ['Time without an ack', '', 'unackedSeconds']];
 
-/** When a queue last delivered a message. Deliveries before an upgrade from an older release have no recorded time. */
+/** When a queue last delivered a message. A queue may have counted deliveries without a recorded time. */
 export function lastReceive({ lastReceiveAt, pending, ackedTotal, nackedTotal, releasedTotal, failedTotal }) {
   if (lastReceiveAt) return ago(secondsSince(lastReceiveAt));
   return pending + ackedTotal + nackedTotal + releasedTotal + failedTotal ? 'unknown' : 'never';

@@ -92,7 +92,6 @@ export function askToSubscribe(topicName, shown) {
     field: withTrial(topicName, [name, ...filter.fields, ...fields], filter.bodyWith,
       answer => answer.filter ? verdictOn(answer.filter) : [notice('good', null, 'There is no filter, so every message matches.')]),
     act: async signal => {
-      if (shown?.filter && !shown.filterText) throw new Error('An older node did not report the exact filter, so nothing was saved. Finish the upgrade, or use spoolraft topic subscribe.');
       const queue = shown?.queue ?? typedIn(name), values = { ...shown, ...given() };
       const body = filter.bodyWith(Object.fromEntries(options.map(([name]) => [name, values[name] || undefined])));
       // The request replaces every field, so it could remove a filter that the user has never seen.

@@ -28,7 +28,7 @@ function subscriptionRow(topicName, { queue }, refresh) {
       const notes = [now.snsEnvelope && 'SNS envelope', now.unordered && 'unordered', now.deadLetterQueue && 'dead letters to '].filter(Boolean).join(' · ');
       say(options, h('span', {}, notes, now.deadLetterQueue && h('a', { href: pageOf(now.deadLetterQueue) }, now.deadLetterQueue)));
       set(scope, now.filter ? now.filterOn : 'All messages');
-      set(text, reveal(now.filterText ?? JSON.stringify(now.filter) ?? '')); // An older node behind the same balancer sends no filterText.
+      set(text, reveal(now.filterText ?? ''));
       setNumber(copied, now.copiedTotal);
       setNumber(filtered, now.filteredTotal);
       setNumber(missed, now.skippedTotal);

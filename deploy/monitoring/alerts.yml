@@ -23,10 +23,10 @@ groups:
           description: "Its pods are pending or deleted, or service discovery is broken. If the cluster was removed or renamed on purpose, silence this alert for a day."
 
       - alert: SpoolraftClusterUnstable
-        # This adds up outages that are each too short for another alert. Earlier releases lack the first metric.
+        # This adds up outages that are each too short for another alert.
         expr: |
           count_over_time(((
-            max by (job) (spoolraft_cluster_healthy) or max by (job) (spoolraft_raft_leader_known) or 0 * max by (job) (up{job=~"spoolraft.*"})
+            max by (job) (spoolraft_cluster_healthy) or 0 * max by (job) (up{job=~"spoolraft.*"})
           ) == 0)[10m:15s]) >= 8
         labels: {severity: warning}
         annotations:
@@ -628,10 +628,7 @@ groups:
           description: "Read the log of the backup job, whose last step must be `spoolraft backup confirm`."
 
       - alert: SpoolraftCertificateExpires
-        # The second part is for nodes before 0.8.0, which do not say whether a renewal is due.
-        expr: >-
-          (spoolraft_certificate_expiry_timestamp_seconds - time() and spoolraft_certificate_renewal_due > 0)
-          or (spoolraft_certificate_expiry_timestamp_seconds - time() < 14 * 86400 unless spoolraft_certificate_renewal_due)
+        expr: spoolraft_certificate_expiry_timestamp_seconds - time() and spoolraft_certificate_renewal_due > 0
         labels: {severity: warning}
         annotations:
           runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/tls.md#renew-certificates

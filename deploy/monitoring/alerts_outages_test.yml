@@ -56,6 +56,7 @@ tests:
     input_series:
       - {series: 'up{job="spoolraft", instance="a"}', values: 1x15}
       - {series: 'spoolraft_raft_leader_known{job="spoolraft", instance="a"}', values: 0 0 1 0 0 1 0 0 1 0 0 1 1}
+      - {series: 'spoolraft_cluster_healthy{job="spoolraft", instance="a"}', values: 0 0 1 0 0 1 0 0 1 0 0 1 1}
     promql_expr_test:
       - expr: group by (alertname) (last_over_time(ALERTS{alertstate="firing"}[1h]))
         eval_time: 3m

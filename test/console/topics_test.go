@@ -147,17 +147,7 @@ func exactFilter(t *testing.T, b *browser, c *client.Client) {
 	b.replace("filter", `{"$tenant":["a b"]}`)
 	b.click("dialog button.main")
 	b.see("Check the subscription of ledger.")
-
-	// A balancer may pass requests to an older node. Saving must not remove the filter then.
-	b.await("responses without filterText", `!!(Response.prototype.json = async function () {
-		return JSON.parse(await this.text(), (name, value) => this.url.includes('/transfers') && ['filterText', 'warnings'].includes(name) ? undefined : value);
-	})`)
-	b.await("such a response", `!document.body.innerText.includes('Check the subscription')`)
 	b.see(`attributes {"$tenant":["a b"]}`)
-	b.pressIn("ledger", "Edit")
-	b.click("dialog button.main")
-	b.see("An older node did not report the exact filter")
-	b.press("Cancel")
 
 	b.pressIn("ledger", "Unsubscribe")
 	b.click("dialog button.main")

@@ -62,8 +62,8 @@ spec:
           valueFrom: {fieldRef: {fieldPath: status.podIP}}
         - {name: SPOOLRAFT_JOIN, value: "{{ $name }}-nodes:7946"}
         {{- if not (contains `"name":"SPOOLRAFT_BOOTSTRAP"` (toJson .Values.env)) }}
-        - name: SPOOLRAFT_BOOTSTRAP # A rollback to an earlier chart removes the key.
-          valueFrom: {configMapKeyRef: {name: {{ $name }}-size, key: bootstrap, optional: true}}
+        - name: SPOOLRAFT_BOOTSTRAP
+          valueFrom: {configMapKeyRef: {name: {{ $name }}-size, key: bootstrap}}
         {{- end }}
         {{- if eq (default "auto" .Values.upgrade) "manual" }}
         - {name: SPOOLRAFT_UPGRADE, value: manual}

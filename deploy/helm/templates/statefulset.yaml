@@ -7,7 +7,7 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ $name }}-size
-  # Running pods still need it after a rollback to a chart without it.
+  # It tells a later installation that the volumes may hold a cluster.
   annotations: {helm.sh/resource-policy: keep}
 data:
   # This must equal the number of replicas.

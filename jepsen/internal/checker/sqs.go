@@ -227,9 +227,12 @@ func (l *sqsLedger) checkErrors(r *report) {
 }
 
 // saysStale reports whether the request got the error for a lease that has ended. A batch entry has a code of
-// its own, except at a node of an earlier release.
+// its own.
 func saysStale(o *history.Op) bool {
-	return o.ErrorKind == history.InvalidParameter || o.ErrorKind == history.InvalidHandle && o.Batch != 0
+	if o.Batch != 0 {
+		return o.ErrorKind == history.InvalidHandle
+	}
+	return o.ErrorKind == history.InvalidParameter
 }
 
 // mayBeStale reports whether the request is of a kind that fails once its lease has ended. A

@@ -58,7 +58,7 @@ simulate: ## Simulate clusters under faults with new seeds for SOAK (5m); ARGS=-
 faults: ## Run the fault harness on real processes; needs /dev/fuse and root
 $(SHORTHANDS): %: test-%
 
-lint: python-env typescript ## Run the linters, the type checkers and the check of the exported Go API; needs Python, Node and ShellCheck
+lint: python-env typescript ## Run the linters, the type checkers and the check of the Go client's names; needs Python, Node and ShellCheck
 	@files=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$files" ] || { echo "not formatted, run make fmt:"; echo "$$files"; exit 1; }
 	$(VENV)/bin/ruff format --check $(PYTHON_SRC)
 	$(VENV)/bin/ruff check $(PYTHON_SRC)

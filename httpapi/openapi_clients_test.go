@@ -17,29 +17,16 @@ import (
 // object is a part of the OpenAPI document.
 type object = map[string]any
 
-// TestDocumentKeepsClients checks that clients generated from each release's OpenAPI document still work
+// TestDocumentKeepsClients checks that clients generated from the latest release's OpenAPI document still work
 // with the current API, and that programs still compile with a client that is generated again.
 //
 // Generated methods take their parameters by position, and then the body or the request's options. Even an
 // optional parameter at the end therefore breaks their callers. Describe a new one in the operation's text, or
 // add a field to the body or a new operation.
 func TestDocumentKeepsClients(t *testing.T) {
-	releases.Each(t, func(t *testing.T, r releases.Release) {
-		if r == releases.All()[0] {
-			return // The second release restructured the document, and was the first to test generated clients.
-		}
-		problems := compareDocuments(t, r.File(t, "httpapi/openapi.yaml"), openAPIDocument)
-		if slices.Contains([]string{"175251d", "7edd4ac", "28ffecaa"}, r.Name) {
-			// These releases disagree with f7f9c4d2 about positions, so only its order can be kept.
-			problems = slices.DeleteFunc(problems, func(p string) bool { return strings.Contains(p, shifted) })
-		}
-		if len(problems) > 0 {
-			t.Errorf("these changes break clients:\n%s", strings.Join(problems, "\n"))
-		}
-	})
+	released := releases.Latest().File(t, "httpapi/openapi.yaml")
+	releases.CheckBreaks(t, "openapi", compareDocuments(t, released, openAPIDocument))
 }
-
-const shifted = "the positional arguments have changed"
 
 // TestBreakingChanges checks that the comparison reports breaking changes and no others.
 func TestBreakingChanges(t *testing.T) {
@@ -125,7 +112,7 @@ func (c *comparison) operation(at string, was, now object) {
 	oldOrder, old := parametersOf(c.was, was)
 	order, parameters := parametersOf(c.now, now)
 	if !slices.Equal(oldOrder, order) {
-		c.breaks("%s: %s from %q to %q", at, shifted, oldOrder, order)
+		c.breaks("%s: the positional arguments have changed from %q to %q", at, oldOrder, order)
 	}
 	for name, p := range parameters {
 		if p["required"] == true && old[name]["required"] != true {

@@ -1,25 +1,26 @@
 #!/usr/bin/env bash
-# Lints the shell scripts, the JavaScript and the workflows. Scripts and console modules that release
-# 7edd4ac already had are older than these checks, and are exempt.
+# Lints the shell scripts, the JavaScript and the workflows.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-exempt=$(git ls-tree -r --name-only 7edd4ac | grep -vE '^(\.ci|test/sqs/clients/javascript)/') || {
-  echo "Lint needs the whole history. Run: git fetch --unshallow" >&2
-  exit 1
-}
+# These files do not pass the checks yet. Add no others. Biome skips the first list, and TypeScript both.
+unlinted=$(printf '%s\n' test/clients/life.ts \
+  console/files/{advice,api,app,channels,charts,cluster,editor,find,forms,jobs}.js \
+  console/files/{keys,message,payload,queue,queues,send,settings,spools,ui}.js)
+untyped=$(printf '%s\n' "$unlinted" \
+  console/files/{groups,listing,outcomes,reasons,schedules,selection}.js \
+  console/files/{subscriptions,tenants,timeline,topic,topics,undelivered}.js)
+
 shellcheck=$(go run ./internal/testtool/need shellcheck)
 [ -n "$shellcheck" ]
 
-git grep --untracked -nIE '^#!.*[/ ](ba)?sh( |$)' | sed -n 's/:1:#!.*//p' |
-  grep -vFx "$exempt" | xargs -t "$shellcheck"
+git grep --untracked -nIE '^#!.*[/ ](ba)?sh( |$)' | sed -n 's/:1:#!.*//p' | xargs -t "$shellcheck"
 git ls-files -co --exclude-standard '*.js' '*.[cm]js' '*.ts' |
-  grep -vFx "$exempt" | xargs -t npx --yes @biomejs/biome@2.6.11 ci --error-on-warnings
-# "make lint" type-checks the console modules that ask for it, which every module newer than 0.9.0 must do.
-untyped=$(git grep --untracked -L '^// @ts-check$' -- 'console/files/*.js' |
-  grep -vFx "$(git ls-tree -r --name-only b0071746 console/files)" || true)
-[ -z "$untyped" ] || {
-  printf 'These modules need type annotations and the line "// @ts-check":\n%s\n' "$untyped" >&2
+  grep -vFx "$unlinted" | xargs -t npx --yes @biomejs/biome@2.6.11 ci --error-on-warnings
+# "make lint" type-checks the console modules that ask for it.
+missing=$(git grep --untracked -L '^// @ts-check$' -- 'console/files/*.js' | grep -vFx "$untyped" || true)
+[ -z "$missing" ] || {
+  printf 'These modules need type annotations and the line "// @ts-check":\n%s\n' "$missing" >&2
   exit 1
 }
 go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12 -shellcheck "$shellcheck"

@@ -213,10 +213,10 @@ race-slow) ## The slow tests with the race detector, which also watches the serv
   concurrent_packages | test_packages ./test/workers -race -p 3 -count=1 "$@"
   go_test . -race ./test/applications -run TestEachQueueGetsEachPublishOnce "$@"
   ;;
-releases) ## The programs, manuals and public tests of every release
-  long_test . ./cmd/spoolraft ./test/operations -run 'TestReleased|TestSafeguardsComeLater|TestOutsideCertificates' "$@" ;;
-upgrades) ## Upgrades from every release through every mix of old and new nodes, with rollbacks
-  long_test . ./cmd/spoolraft -run TestUpgrade -every-mix "$@" ;;
+upgrades) ## Upgrades from the latest release through every mix of old and new nodes, with rollbacks and changed certificates
+  long_test . ./cmd/spoolraft -run TestUpgrade -every-mix "$@"
+  long_test . ./test/operations -run 'TestSafeguardsComeLater|TestOutsideCertificates' "$@"
+  ;;
 runbooks) ## The systemd runbooks in long random sequences
   long_test . ./test/operations -run TestSequences -seed "$(date +%s)" -sequences 6 -rounds 3 -parallel 3 "$@" ;;
 mistakes) ## The cases of "faults test" and "faults test-consumer" that need further clusters

@@ -15,12 +15,12 @@ stages_of() {
   ci) echo quick prepare processes,python,race-short,workers,sqs,connectors,simulator,typescript,browser-short,harness,parts,rules,manual,alerts lint,compose-short ;;
   slow) echo prepare manual,processes,alerts,packages,harness,browser,workers,disks,scenarios,connectors,simulator,parts,rules ;;
   all) echo "$(stages_of slow)" soak-short lint,compose,python,race-short,clients,deploy,sqs,typescript,compare,docs ;;
-  nightly) for part in builds simulator planted faults releases operations pods clients loads soak; do stages_of nightly-$part; done ;;
+  nightly) for part in builds simulator planted faults upgrades operations pods clients loads soak; do stages_of nightly-$part; done ;;
   nightly-builds) echo vulncheck platforms newest-go fuzz race ;;
   nightly-simulator) echo reach crashpoints histories ;;
   nightly-planted) echo model planted-fsm planted ;;
   nightly-faults) echo faults faults-delayed race-slow schedules webhooks ;;
-  nightly-releases) echo releases upgrades npm-git ;;
+  nightly-upgrades) echo upgrades npm-git ;;
   nightly-operations) echo runbooks kubernetes restore compose-production limits kafka ;;
   nightly-pods) echo pods ;;
   nightly-clients) echo sqs-clients workers-long django traces mistakes ;;
@@ -87,7 +87,7 @@ if [ -s out/test/skipped.txt ]; then
 fi
 case $requested in
 quick) printf '\n%s\n' 'This leaves out lint, races, the internal parts of cluster and cmd, most tests of real processes, the simulator, Kafka and the other clients, which .ci/run adds.' ;;
-ci) printf '\n%s\n' 'This leaves out the slow tests, earlier releases, examples, live alerts and Helm, which make test-all adds.' ;;
+ci) printf '\n%s\n' 'This leaves out the slow tests, examples, live alerts and Helm, which make test-all adds.' ;;
 *) [ "${TEST_TIER:-all}" = all ] || printf '\nThese suites ran with TEST_TIER=%s.\n' "$TEST_TIER" ;;
 esac
 exit $status

@@ -9,7 +9,7 @@ jobs:
       fail-fast: false
       matrix:
         # tools/test.sh defines the parts. nightly-pods needs cgroup v1, which the hosted runners lack.
-        part: [all, nightly-builds, nightly-simulator, nightly-planted, nightly-faults, nightly-releases, nightly-operations, nightly-clients, nightly-loads, nightly-soak]
+        part: [all, nightly-builds, nightly-simulator, nightly-planted, nightly-faults, nightly-upgrades, nightly-operations, nightly-clients, nightly-loads, nightly-soak]
     uses: ./.github/workflows/run.yml
     with:
       targets: test-${{ matrix.part }}

@@ -15,7 +15,7 @@ jobs:
       options: --privileged --init --volume /tmp
     steps:
       - uses: actions/checkout@v5
-        with: {fetch-depth: 0, persist-credentials: false} # The tests build the releases from the history.
+        with: {fetch-depth: 0, persist-credentials: false} # The tests read the releases from the history.
       - uses: actions/setup-go@v6
         with: {go-version: '1.26', check-latest: true}
       - uses: actions/setup-node@v6

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,22 +17,20 @@ import (
 	"github.com/spoolraft/spoolraft/internal/releases"
 )
 
-// Every command and flag in a release's help still exists.
+// Every command and flag in the latest release's help still exists.
 func TestReleasedFlags(t *testing.T) {
 	t.Parallel()
-	for _, r := range releases.All() {
-		t.Run(r.Name, func(t *testing.T) {
-			old, root := programOf(t, r), cli.Tree(server.Commands()...)
-			root.InitDefaultHelpCmd()
-			root.InitDefaultCompletionCmd()
-			if flags := checkCommand(t, old, root); flags < 100 {
-				t.Errorf("found only %d flags in the release's help", flags)
-			}
-			for _, hidden := range []string{"healthcheck", "idle"} { // Images and manifests run these.
-				checkCommand(t, old, root, hidden)
-			}
-		})
+	c := helpComparison{t: t, old: releasedProgram(t), root: cli.Tree(server.Commands()...)}
+	c.root.InitDefaultHelpCmd()
+	c.root.InitDefaultCompletionCmd()
+	c.compare()
+	for _, hidden := range []string{"healthcheck", "idle"} { // Images and manifests run these.
+		c.compare(hidden)
 	}
+	if c.flags < 100 {
+		t.Errorf("found only %d flags in the release's help", c.flags)
+	}
+	releases.CheckBreaks(t, "cli", c.breaks)
 }
 
 var (
@@ -40,51 +39,55 @@ var (
 	helpFlag     = regexp.MustCompile(`(?m)^  (?:-(\w),|   ) --([\w-]+)( \S)?`)
 )
 
-// checkCommand compares a command of the old program, and its subcommands, with today's. It returns the
-// number of flags that it compared.
-func checkCommand(t *testing.T, old string, root *cobra.Command, path ...string) (flags int) {
+// helpComparison compares the help of the old program with today's commands.
+type helpComparison struct {
+	t    *testing.T
+	old  string
+	root *cobra.Command
+
+	flags  int // how many flags were compared
+	breaks []string
+}
+
+// compare compares a command and its subcommands.
+func (c *helpComparison) compare(path ...string) {
 	name := strings.Join(append([]string{"spoolraft"}, path...), " ")
-	help, err := exec.CommandContext(t.Context(), old, append([]string{"help"}, path...)...).Output()
+	help, err := exec.CommandContext(c.t.Context(), c.old, append([]string{"help"}, path...)...).Output()
 	if err != nil {
-		t.Fatalf("the help of %s: %v", name, err)
+		c.t.Fatalf("the help of %s: %v", name, err)
 	}
 	_, usage, released := strings.Cut(helpExamples.ReplaceAllString(string(help), "\n"), "\nUsage:\n  "+name)
 	if !released {
-		return 0
+		return
 	}
-	now, rest, err := root.Find(path)
+	now, rest, err := c.root.Find(path)
 	if err != nil || len(rest) > 0 {
-		t.Errorf("the command %s is gone", name)
-		return 0
+		c.breaks = append(c.breaks, fmt.Sprintf("the command %s is gone", name))
+		return
 	}
 	now.InitDefaultHelpFlag()
 	for _, was := range helpFlag.FindAllStringSubmatch(usage, -1) {
-		flags++
+		c.flags++
 		short, long, takesValue := was[1], was[2], was[3] != ""
 		switch f := now.Flag(long); {
 		case f == nil:
-			t.Errorf("%s --%s is gone", name, long)
+			c.breaks = append(c.breaks, fmt.Sprintf("%s --%s is gone", name, long))
 		case short != "" && f.Shorthand != short:
-			t.Errorf("%s -%s is gone", name, short)
+			c.breaks = append(c.breaks, fmt.Sprintf("%s -%s is gone", name, short))
 		case takesValue == (f.Value.Type() == "bool"):
-			t.Errorf("whether %s --%s takes a value has changed", name, long)
+			c.breaks = append(c.breaks, fmt.Sprintf("whether %s --%s takes a value has changed", name, long))
 		}
 	}
 	for _, sub := range helpCommand.FindAllStringSubmatch(usage, -1) {
-		flags += checkCommand(t, old, root, slices.Concat(path, sub[1:])...)
+		c.compare(slices.Concat(path, sub[1:])...)
 	}
-	return flags
 }
 
-// Programs written for a release work with the current server. The test uses each release's CLI
+// Programs written for the latest release work with the current server. The test uses that release's CLI
 // and the examples of its Go client.
 func TestReleasedPrograms(t *testing.T) {
 	t.Parallel()
-	releases.Each(t, runReleasedPrograms)
-}
-
-func runReleasedPrograms(t *testing.T, from releases.Release) {
-	old := programOf(t, from)
+	old := releasedProgram(t)
 	address := nodeLine.FindStringSubmatch(devStarted(t, nil).stdout.String())[1]
 	run := func(program string, args ...string) string {
 		t.Helper()

@@ -15,43 +15,37 @@ import (
 	api "github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/releases"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-var everyMix = flag.Bool("every-mix", false, "make TestUpgrade try every combination of old and new nodes, with rollbacks, for every release")
+var everyMix = flag.Bool("every-mix", false, "make TestUpgrade try every combination of old and new nodes, with rollbacks")
 
-// TestUpgrade upgrades a cluster of each release node by node under load. The release's own features must
-// work throughout. Once all nodes are upgraded, the new features must work and a rollback must be refused.
-// A node is rolled back on the way if the release is at most one log version behind.
+// TestUpgrade upgrades a cluster of the latest release node by node under load, and rolls one node back on the
+// way. The release's features must work throughout. Once all nodes are upgraded, the new features must work.
+// If there is a new log version, the cluster must then adopt it and refuse a rollback.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
-	if newFeatures[fsm.LastVersion] == nil {
-		t.Fatalf("add the features of log version %d to newFeatures", fsm.LastVersion)
+	if adoptsLogVersion() != (len(newFeatures) > 0) {
+		t.Fatalf("newFeatures must have the features that log version %d adds to the latest release, and no others", fsm.LastVersion)
 	}
-	releases.Each(t, upgradeFrom)
-}
-
-func upgradeFrom(t *testing.T, from releases.Release) {
-	old, version := programOf(t, from), fsm.Version(from.LogVersion)
+	old := releasedProgram(t)
 	r := newRollout(t, newClusterFrom(t, old))
-	r.released = newFeatures[version]
-	r.uses(r.released, "before the upgrade")
-	replacements := []int{0, 1, 2} // Each step switches one node to the other version.
-	switch {
-	case *everyMix:
+	r.uses(releasedFeatures, "before the upgrade")
+	replacements := []int{0, 1, 0, 2, 0} // Each step switches one node to the other version.
+	if *everyMix {
 		replacements = []int{0, 1, 0, 2, 1, 0, 1}
-	case version+1 >= fsm.LastVersion:
-		replacements = []int{0, 1, 0, 2, 0}
 	}
 	for _, i := range replacements {
 		m := r.members[i]
 		r.replace(m, map[string]string{old: binary, binary: old}[m.program])
 		r.works(r.mix())
-		r.lacksFeatures(old, featuresAfter(version))
+		r.lacksNewFeatures(old)
 	}
-	r.hasFeatures(featuresAfter(version))
-	if version < fsm.LastVersion {
+	r.uses(newFeatures, "when all nodes are upgraded")
+	r.keepsTraces()
+	r.keepsReceipts()
+	r.works("with new features")
+	if adoptsLogVersion() {
 		r.refusesToGoBack(old)
 	}
 	r.nothingLost()
@@ -64,8 +58,6 @@ type rollout struct {
 	members []*member
 	any     *api.Client // a client for all nodes
 	leases  []*api.Delivery
-
-	released features // the features that the old version added
 
 	mu      sync.Mutex
 	ids     map[string]string // the ids of the messages in the queue "orders", by key
@@ -198,7 +190,7 @@ func (r *rollout) works(state string) {
 		for _, m := range r.members {
 			r.cycle(m, fmt.Sprintf("%s, %s leads, at %s", state, leader.id, m.id))
 		}
-		r.uses(r.released, "with "+state+" under "+leader.id)
+		r.uses(releasedFeatures, "with "+state+" under "+leader.id)
 	}
 	r.ack(state)
 	r.agree(state)
@@ -307,9 +299,9 @@ func (r *rollout) keepsReceipts() {
 	}
 }
 
-// lacksFeatures checks that upgraded nodes reject the added features while some nodes still run the old
+// lacksNewFeatures checks that upgraded nodes reject the new features while some nodes still run the old
 // program. Each error must name those old nodes.
-func (r *rollout) lacksFeatures(old string, added features) {
+func (r *rollout) lacksNewFeatures(old string) {
 	r.t.Helper()
 	var want []string
 	for _, m := range r.members {
@@ -324,13 +316,13 @@ func (r *rollout) lacksFeatures(old string, added features) {
 		answers := make(chan string)
 		calls := 0
 		for _, m := range r.members {
-			for feature, use := range added {
-				if m.program == old || feature == tenantListing || feature == groupListing { // An upgraded leader serves a new query by itself.
-					continue
-				}
+			if m.program == old {
+				continue
+			}
+			for feature, use := range newFeatures {
 				calls++
 				go func() {
-					if err := use(r.t, clientOf(r.t, m)); err == errOldResult || err != nil && strings.Contains(err.Error(), "Upgrade "+strings.Join(want, ", ")+",") {
+					if err := use(r.t, clientOf(r.t, m)); err != nil && strings.Contains(err.Error(), "Upgrade "+strings.Join(want, ", ")+",") {
 						answers <- ""
 					} else {
 						answers <- fmt.Sprintf("a %s at %s: %v\n", feature, m.id, err)
@@ -360,17 +352,7 @@ func (r *rollout) uses(some features, when string) {
 	}
 }
 
-// hasFeatures checks that the new features work once all nodes have announced support for them.
-func (r *rollout) hasFeatures(added features) {
-	r.t.Helper()
-	r.uses(added, "when all nodes are upgraded")
-	r.keepsTraces()
-	r.keepsReceipts()
-	r.works("with new features")
-}
-
-// someTrace is the trace context of the test's sends. The cluster stores it once the upgrade is
-// complete.
+// someTrace is the trace context of the test's sends.
 const someTrace = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"
 
 func (r *rollout) keepsTraces() {

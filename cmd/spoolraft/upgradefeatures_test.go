@@ -3,32 +3,20 @@ package main
 import (
 	"crypto/rand"
 	"errors"
-	"maps"
 	"testing"
 	"time"
 
 	api "github.com/spoolraft/spoolraft/client"
-	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// features maps names to requests that need a particular log version.
+// features maps names to requests, each of which can be repeated.
 type features map[string]func(*testing.T, *api.Client) error
 
-// newFeatures lists the features that each log version added.
-var newFeatures = map[fsm.Version]features{26: featuresOf26, 27: featuresOf27, 28: featuresOf28, 29: featuresOf29, 30: featuresOf30, 31: featuresOf31, 32: featuresOf32, 33: featuresOf33}
+// newFeatures need a later log version than that of the latest release. After a release, they move to releasedFeatures.
+var newFeatures = features{}
 
-// featuresAfter returns the features that were added after the given log version.
-func featuresAfter(known fsm.Version) features {
-	added := features{}
-	for version, some := range newFeatures {
-		if version > known {
-			maps.Copy(added, some)
-		}
-	}
-	return added
-}
-
-var featuresOf26 = features{
+// releasedFeatures must work in every mix of the latest release and the current build.
+var releasedFeatures = features{
 	"number of retries": func(t *testing.T, c *api.Client) error {
 		_, err := c.UpdateQueue(t.Context(), "steps", api.Settings{MaxRetries: new(1001)})
 		return err
@@ -58,13 +46,6 @@ var featuresOf26 = features{
 			"sasl": {"mechanism": "PLAIN", "username": "u", "password": "${SPOOLRAFT_SECRET_MISSING}"}}}}`))
 		return err
 	},
-}
-
-// featuresOf27 lists the features of log version 27, except for idempotency keys on receives, acks and
-// similar requests that are safe to repeat, and failure reasons. These three cause no error in an older
-// cluster, because the client falls back to plain requests. [rollout.keepsReceipts] checks them after the
-// upgrade.
-var featuresOf27 = features{
 	"channel that forwards headers": func(t *testing.T, c *api.Client) error {
 		_, err := c.PutChannel(t.Context(), "forwarding", []byte(`{"steps": [{"enqueue": {"queue": "steps"}}], "forward_headers": ["X-Tenant"]}`))
 		return err
@@ -85,9 +66,6 @@ var featuresOf27 = features{
 		_, err := c.ReceiveBatchWith(t.Context(), "features", 2, api.ReceiveOptions{PerGroup: 2})
 		return err
 	},
-}
-
-var featuresOf28 = features{
 	"job for a range": func(t *testing.T, c *api.Client) error {
 		sent, err := c.Send(t.Context(), "dead", api.Message{Key: "range"})
 		if err != nil {
@@ -118,27 +96,16 @@ var featuresOf28 = features{
 		_, err := c.PutChannel(t.Context(), "fair", []byte(`{"steps": [{"enqueue": {"queue": "features", "tenant_from": "X-Account"}}]}`))
 		return err
 	},
-}
-
-const (
-	tenantListing = "listing of one tenant"
-	groupListing  = "listing of a group"
-)
-
-var featuresOf29 = features{
 	"schedule": func(t *testing.T, c *api.Client) error { // Its queue is missing, so it never sends.
 		_, err := c.PutSchedule(t.Context(), "yearly", api.ScheduleSettings{Cron: "@yearly", Queue: "missing"})
 		return err
 	},
 	"unordered subscription": subscribes(api.SubscribeOptions{Unordered: true}),
 	"filter on the tenant":   subscribes(api.SubscribeOptions{Filter: []byte(`{"$tenant": ["acme"]}`)}),
-	tenantListing: func(t *testing.T, c *api.Client) error {
+	"listing of one tenant": func(t *testing.T, c *api.Client) error {
 		_, err := c.Messages(t.Context(), "features", api.MessageList{Tenant: "acme"})
 		return err
 	},
-}
-
-var featuresOf30 = features{
 	"coalescing queue": func(t *testing.T, c *api.Client) error {
 		settings := api.Settings{Coalesce: new("throttle"), DeadLetterQueue: new("dead")}
 		_, err := c.CreateQueue(t.Context(), "unique", settings)
@@ -147,7 +114,7 @@ var featuresOf30 = features{
 		}
 		return err
 	},
-	groupListing: func(t *testing.T, c *api.Client) error {
+	"listing of a group": func(t *testing.T, c *api.Client) error {
 		_, err := c.Messages(t.Context(), "features", api.MessageList{Group: "doc-7"})
 		return err
 	},
@@ -159,9 +126,6 @@ var featuresOf30 = features{
 		_, err := c.PutSchedule(t.Context(), "monthly", api.ScheduleSettings{Cron: "0 0 L * *", Queue: "missing"})
 		return err
 	},
-}
-
-var featuresOf31 = features{
 	"delivery time":        sends(api.Message{DeliverAt: time.Now().AddDate(1, 0, 0)}),
 	"priority":             sends(api.Message{Priority: 5}),
 	"job that ends delays": opens(api.Job{ID: "now", Action: api.RecoverAll, State: "delayed"}),
@@ -171,6 +135,36 @@ var featuresOf31 = features{
 	},
 	"schedule with a priority": func(t *testing.T, c *api.Client) error { // Its queue is missing, so it never sends.
 		_, err := c.PutSchedule(t.Context(), "urgent", api.ScheduleSettings{Cron: "@yearly", Queue: "missing", Priority: 5})
+		return err
+	},
+	"publish from a full spool": func(t *testing.T, c *api.Client) error {
+		ctx, spool := t.Context(), rand.Text()
+		if _, err := c.CreateSpool(ctx, spool, api.SpoolSettings{MaxMessages: new(int64(1))}); err != nil {
+			return err
+		}
+		c, err := inSpool(c, spool)
+		if err != nil {
+			return err
+		}
+		if _, err := c.CreateTopic(ctx, "t", api.TopicSettings{}); err != nil {
+			return err
+		}
+		for _, queue := range []string{"a", "b"} {
+			_, notCreated := c.CreateQueue(ctx, queue, api.Settings{})
+			if _, err := c.Subscribe(ctx, "t", queue, api.SubscribeOptions{}); err != nil {
+				return errors.Join(notCreated, err)
+			}
+		}
+		_, unsent := c.Send(ctx, "a", api.Message{})
+		d, err := c.Receive(ctx, "a", time.Second)
+		if d == nil {
+			return errors.Join(errors.New("no message has arrived"), unsent, err)
+		}
+		_, err = c.AckAndPublish(ctx, d.Lease, "t", api.Message{})
+		return err
+	},
+	"key that may peek": func(t *testing.T, c *api.Client) error {
+		_, err := c.PutKey(t.Context(), api.Key{ID: api.KeyID("peeking"), Name: "peeking", Scopes: []string{"read", "peek"}})
 		return err
 	},
 }
@@ -202,47 +196,4 @@ func subscribes(o api.SubscribeOptions) func(*testing.T, *api.Client) error {
 		_, err := c.Subscribe(t.Context(), "events", "features", o)
 		return err
 	}
-}
-
-// errOldResult is for a feature that changes the result of a request, which older rules therefore do not refuse as unknown.
-var errOldResult = errors.New("the request has the result of the earlier rules")
-
-var featuresOf32 = features{
-	"publish from a full spool": func(t *testing.T, c *api.Client) error {
-		ctx, spool := t.Context(), rand.Text()
-		if _, err := c.CreateSpool(ctx, spool, api.SpoolSettings{MaxMessages: new(int64(1))}); err != nil {
-			return err
-		}
-		c, err := inSpool(c, spool)
-		if err != nil {
-			return err
-		}
-		if _, err := c.CreateTopic(ctx, "t", api.TopicSettings{}); err != nil {
-			return err
-		}
-		for _, queue := range []string{"a", "b"} {
-			_, notCreated := c.CreateQueue(ctx, queue, api.Settings{})
-			if _, err := c.Subscribe(ctx, "t", queue, api.SubscribeOptions{}); err != nil {
-				return errors.Join(notCreated, err)
-			}
-		}
-		_, unsent := c.Send(ctx, "a", api.Message{})
-		d, err := c.Receive(ctx, "a", time.Second)
-		if d == nil {
-			return errors.Join(errors.New("no message has arrived"), unsent, err)
-		}
-		if _, err = c.AckAndPublish(ctx, d.Lease, "t", api.Message{}); errors.Is(err, api.SpoolFull) {
-			return errOldResult
-		}
-		return err
-	},
-}
-
-// featuresOf33 omits the changes to the SQS API. The tests of receipt handles in httpapi and of suspects in fsm try
-// them before and after the version's adoption.
-var featuresOf33 = features{
-	"key that may peek": func(t *testing.T, c *api.Client) error {
-		_, err := c.PutKey(t.Context(), api.Key{ID: api.KeyID("peeking"), Name: "peeking", Scopes: []string{"read", "peek"}})
-		return err
-	},
 }

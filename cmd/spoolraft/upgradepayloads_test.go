@@ -8,7 +8,7 @@ import (
 	"github.com/spoolraft/spoolraft/internal/filler"
 )
 
-// orderPayload returns a payload that nodes compress as soon as all of them can expand it.
+// orderPayload returns a payload that nodes compress.
 func orderPayload(key string) []byte { return []byte(filler.Compressible(filler.Pad(key, 600))) }
 
 // keepsPayloads receives the orders from before, during and after the upgrade, through each node in turn.

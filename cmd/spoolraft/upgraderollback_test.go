@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"net/http"
 	"os/exec"
 	"path/filepath"
@@ -10,31 +9,24 @@ import (
 	"testing"
 
 	api "github.com/spoolraft/spoolraft/client"
-	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/internal/filler"
-	"github.com/spoolraft/spoolraft/internal/releases"
 	"github.com/spoolraft/spoolraft/internal/testtier"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// TestUpgradeAndRollBack upgrades every node under load, takes snapshots, replaces a node, rolls all back, upgrades
-// again and finishes. It holds the upgrade only if the release has an earlier log version.
+// TestUpgradeAndRollBack holds an upgrade from the latest release, upgrades every node under load, takes snapshots,
+// replaces a node, rolls all back, upgrades again and finishes.
 func TestUpgradeAndRollBack(t *testing.T) {
 	t.Parallel()
-	for _, from := range releases.All() {
-		for _, size := range []int{1, 3} {
-			t.Run(fmt.Sprint(from.Name, "/", size), func(t *testing.T) {
-				if size == 1 {
-					testtier.Need(t, testtier.Nightly, "repeats the upgrade with one node")
-				}
-				upgradeAndRollBack(t, from, size)
-			})
-		}
-	}
+	t.Run("three nodes", func(t *testing.T) { upgradeAndRollBack(t, 3) })
+	t.Run("one node", func(t *testing.T) {
+		testtier.Need(t, testtier.Nightly, "repeats the upgrade with one node")
+		upgradeAndRollBack(t, 1)
+	})
 }
 
-func upgradeAndRollBack(t *testing.T, from releases.Release, size int) {
-	old, version := programOf(t, from), fsm.Version(from.LogVersion)
+func upgradeAndRollBack(t *testing.T, size int) {
+	old := releasedProgram(t)
 	members := []*member{newMember(t, "n1")}
 	if size > 1 {
 		members = newMembers(t)
@@ -42,9 +34,7 @@ func upgradeAndRollBack(t *testing.T, from releases.Release, size int) {
 	for _, m := range members {
 		m.program, m.env = old, []string{"SPOOLRAFT_TEST_SNAPSHOT_BYTES=1048576"}
 	}
-	if version < fsm.LastVersion {
-		members[0].env = append(members[0].env, "SPOOLRAFT_UPGRADE=manual")
-	}
+	members[0].env = append(members[0].env, "SPOOLRAFT_UPGRADE=manual")
 	startAll(t, members)
 	r := newRollout(t, members)
 	switchTo := func(program string) {
@@ -54,7 +44,7 @@ func upgradeAndRollBack(t *testing.T, from releases.Release, size int) {
 	}
 
 	switchTo(binary)
-	r.awaitsFinish(featuresAfter(version))
+	r.awaitsFinish()
 	r.takesSnapshots()
 	if last := members[size-1]; size > 1 {
 		last.proc.signal(syscall.SIGKILL)
@@ -79,7 +69,10 @@ func upgradeAndRollBack(t *testing.T, from releases.Release, size int) {
 		}
 	}
 	await.Until(t, "the step is audited", func() bool { return strings.Contains(members[0].proc.stderr.String(), "cluster_finish_upgrade") })
-	r.uses(featuresAfter(version), "after the finish")
+	r.uses(newFeatures, "after the finish")
+	if adoptsLogVersion() {
+		r.refusesToGoBack(old)
+	}
 	r.nothingLost()
 }
 
@@ -95,19 +88,16 @@ func (r *rollout) command(program string, args ...string) string {
 	return string(said)
 }
 
-// awaitsFinish checks that the added features are refused with the command that enables them.
-func (r *rollout) awaitsFinish(added features) {
+// awaitsFinish checks that the new features are refused with the command that enables them.
+func (r *rollout) awaitsFinish() {
 	r.t.Helper()
-	for feature, use := range added {
-		if feature == tenantListing || feature == groupListing { // An upgraded leader serves a new query by itself.
-			continue
-		}
+	for feature, use := range newFeatures {
 		await.UntilState(r.t, "a "+feature+" waits for the finish", func() (bool, error) {
 			err := use(r.t, r.any)
 			if err == nil {
 				r.t.Fatalf("a %s works although the upgrade is held", feature)
 			}
-			return err == errOldResult || strings.Contains(err.Error(), "cluster finish-upgrade"), err
+			return strings.Contains(err.Error(), "cluster finish-upgrade"), err
 		})
 	}
 }

@@ -1,6 +1,8 @@
 package releases
 
 import (
+	"bytes"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -17,7 +19,7 @@ func (r Release) matches(t *testing.T, pattern, pathspec string) []string {
 	t.Helper()
 	out := r.git(t, "grep", "-ohIE", "--no-line-number", "--no-column", "--no-color", pattern, r.Commit, "--", ":/"+pathspec, ":/!*_test.go")
 	found := strings.FieldsFunc(out, func(c rune) bool { return c == '\n' })
-	if len(found) == 0 && r == Latest() {
+	if len(found) == 0 {
 		t.Fatalf("nothing in %s matches %s", pathspec, pattern)
 	}
 	slices.Sort(found)
@@ -25,30 +27,31 @@ func (r Release) matches(t *testing.T, pattern, pathspec string) []string {
 }
 
 // Each metric keeps its name, type and labels. TestMetricsReference checks the reference against what
-// nodes export. The first two releases had no reference, so only their alerts and dashboards count.
+// nodes export.
 func TestMetricsAreKept(t *testing.T) {
 	const page = "docs/reference/metrics.md"
 	reference := current(t, page)
-	Each(t, func(t *testing.T, r Release) {
-		for _, row := range r.matches(t, "^[|] `spoolraft_[^|]*[|][^|]*[|][^|]*", page) {
-			labels := strings.LastIndex(row, "|") + 1
-			now := regexp.MustCompile(regexp.QuoteMeta(row[:labels]) + "[^|]*").FindString(reference)
-			lost := func(label string) bool { return !strings.Contains(now, strings.Trim(label, ",")) }
-			if now == "" || slices.ContainsFunc(strings.Fields(row[labels:]), lost) {
-				t.Errorf("this metric is gone, has another type or has lost a label: %s", row)
+	var breaks []string
+	for _, row := range Latest().matches(t, "^[|] `spoolraft_[^|]*[|][^|]*[|][^|]*", page) {
+		name, labels := strings.Split(row, "`")[1], strings.LastIndex(row, "|")+1
+		now := regexp.MustCompile(regexp.QuoteMeta(row[:labels]) + "[^|]*").FindString(reference)
+		if now == "" {
+			breaks = append(breaks, name+" is gone, or has another type")
+			continue
+		}
+		for label := range strings.FieldsSeq(strings.ReplaceAll(row[labels:], ",", "")) {
+			if !strings.Contains(now, label) {
+				breaks = append(breaks, name+" has lost the label "+label)
 			}
 		}
-		for _, name := range r.matches(t, "spoolraft_[a-z0-9_]+", "deploy") {
-			if !strings.Contains(reference, "| `"+strings.TrimSuffix(name, "_bucket")+"` |") {
-				t.Errorf("the metric %s is gone, but the release's alerts or dashboard use it", name)
-			}
-		}
-	})
+	}
+	CheckBreaks(t, "metrics", breaks)
 }
 
-// Each part of the product still names the environment variables that it read or set in a release.
+// Each part of the product still names the environment variables that it read or set in the latest release.
 func TestVariablesAreKept(t *testing.T) {
 	const name = `(SPOOLER|SPOOLRAFT|OTEL)_[A-Z0-9_]*`
+	var breaks []string
 	for pathspec, pattern := range map[string]string{
 		"cmd/*.go": `"` + name, "channel/*.go": `"` + name, "clients/python/src": `"` + name, "docker-compose*.yml": `[{]` + name,
 		"docs/reference/configuration.md": name, // This page is generated, and has the variables that derive from flags.
@@ -61,60 +64,70 @@ func TestVariablesAreKept(t *testing.T) {
 				kept = append(kept, inText.FindAllString(current(t, path), -1)...)
 			}
 		}
-		for _, r := range All() {
-			for _, variable := range r.matches(t, pattern, pathspec) {
-				if !slices.Contains(kept, variable) {
-					t.Errorf("the variable %s of release %s is gone from %s", strings.TrimLeft(variable, `"{`), r.Name, pathspec)
-				}
+		for _, variable := range Latest().matches(t, pattern, pathspec) {
+			if !slices.Contains(kept, variable) {
+				breaks = append(breaks, fmt.Sprintf("%s is gone from %s", strings.TrimLeft(variable, `"{`), pathspec))
 			}
 		}
 	}
+	CheckBreaks(t, "variables", breaks)
 }
 
-// The chart still has and reads every value of a released chart, and accepts that chart's values file.
+// The chart still has and reads every value of the released chart, and accepts what remains of that chart's values.
 func TestChartValuesAreKept(t *testing.T) {
 	const file = "deploy/helm/values.yaml"
-	Each(t, func(t *testing.T, r Release) {
-		if r != Latest() && len(r.paths(t, file)) == 0 {
-			return // The release had no chart.
+	r := Latest()
+	parse := func(text string) (values map[string]any) {
+		if err := yaml.Unmarshal([]byte(text), &values); err != nil {
+			t.Fatal(err)
 		}
-		released := r.File(t, file)
-		parse := func(text string) (values map[string]any) {
-			if err := yaml.Unmarshal([]byte(text), &values); err != nil {
-				t.Fatal(err)
-			}
-			return values
-		}
-		checkValues(t, "", parse(released), parse(current(t, file)))
-		var templates string
-		testtier.NeverCache()
-		for path := range strings.FieldsSeq(r.git(t, "ls-files", "--full-name", "-co", ":/deploy/helm/templates")) {
-			templates += current(t, path)
-		}
-		const use = `\.Values(\.[A-Za-z0-9]+)+`
-		used := regexp.MustCompile(use).FindAllString(templates, -1)
-		for _, value := range r.matches(t, use, "deploy/helm/templates") {
-			if !slices.Contains(used, value) {
-				t.Errorf("no template reads %s any more", value)
-			}
-		}
-		helm := testtool.Command(t, testtool.Helm, "template", root+"deploy/helm", "--kube-version", "1.30.0", "--values", "-", "--set", "image=spoolraft:1")
-		helm.Stdin = strings.NewReader(released)
-		current(t, "deploy/helm/values.schema.json") // Go's test cache does not see the files that Helm reads.
-		if out, err := helm.CombinedOutput(); err != nil {
-			t.Errorf("the chart rejects the released values: %v\n%s", err, out)
-		}
-	})
-}
+		return values
+	}
+	released := parse(r.File(t, file))
+	lost := removeLost(released, parse(current(t, file)))
 
-func checkValues(t *testing.T, prefix string, was, now map[string]any) {
-	t.Helper()
-	for name, value := range was {
-		if _, kept := now[name]; !kept {
-			t.Errorf("the chart value %s%s is gone", prefix, name)
-		} else if nested, ok := value.(map[string]any); ok {
-			later, _ := now[name].(map[string]any)
-			checkValues(t, prefix+name+".", nested, later)
+	var templates string
+	testtier.NeverCache()
+	for path := range strings.FieldsSeq(r.git(t, "ls-files", "--full-name", "-co", ":/deploy/helm/templates")) {
+		templates += current(t, path)
+	}
+	const use = `\.Values(\.[A-Za-z0-9]+)+`
+	used := regexp.MustCompile(use).FindAllString(templates, -1)
+	for _, value := range r.matches(t, use, "deploy/helm/templates") {
+		if !slices.Contains(used, value) {
+			lost = append(lost, strings.TrimPrefix(value, ".Values."))
 		}
 	}
+	var breaks []string
+	for _, name := range lost {
+		breaks = append(breaks, "the value "+name+" is gone, or no template reads it")
+	}
+	CheckBreaks(t, "chart", breaks)
+
+	remaining, err := yaml.Marshal(released)
+	if err != nil {
+		t.Fatal(err)
+	}
+	helm := testtool.Command(t, testtool.Helm, "template", root+"deploy/helm", "--kube-version", "1.30.0", "--values", "-", "--set", "image=spoolraft:1")
+	helm.Stdin = bytes.NewReader(remaining)
+	current(t, "deploy/helm/values.schema.json") // Go's test cache does not see the files that Helm reads.
+	if out, err := helm.CombinedOutput(); err != nil {
+		t.Errorf("the chart rejects the released values: %v\n%s", err, out)
+	}
+}
+
+// removeLost removes from was the values that now lacks, and returns their paths.
+func removeLost(was, now map[string]any) (lost []string) {
+	for name, value := range was {
+		if _, kept := now[name]; !kept {
+			lost = append(lost, name)
+			delete(was, name)
+		} else if nested, ok := value.(map[string]any); ok {
+			later, _ := now[name].(map[string]any)
+			for _, path := range removeLost(nested, later) {
+				lost = append(lost, name+"."+path)
+			}
+		}
+	}
+	return lost
 }

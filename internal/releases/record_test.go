@@ -35,7 +35,7 @@ func TestReleasesAreDocumented(t *testing.T) {
 		found := row.FindStringSubmatch(current(t, "docs/operations/upgrades.md"))
 		if found == nil {
 			t.Errorf("docs/operations/upgrades.md needs a row that matches %s", row)
-		} else if heading := "## " + found[1] + " (2"; !strings.Contains(current(t, "CHANGELOG.md"), "\n"+heading) {
+		} else if heading := "## " + found[1] + " (2"; r == Latest() && !strings.Contains(current(t, "CHANGELOG.md"), "\n"+heading) {
 			t.Errorf("CHANGELOG.md needs a heading with the version %s and its date", found[1])
 		}
 	}

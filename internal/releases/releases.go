@@ -1,5 +1,6 @@
-// Package releases gives compatibility checks their baselines: the list of releases, and each release's
-// files from the Git history. Shell and Python checks read releases.txt themselves.
+// Package releases gives compatibility checks their baselines: the list of releases, each release's files from
+// the Git history, and the list of deliberate breaks. Checks of stored data use every release, and all other
+// checks only the latest. Those in other languages read releases.txt and breaks.txt themselves.
 //
 // The package's own tests are the checks that need only the files of the repository.
 package releases
@@ -17,7 +18,7 @@ import (
 //go:embed releases.txt
 var list string
 
-// Release is a released version that the current code must stay compatible with.
+// Release is a released version, whose stored data the current code must open.
 type Release struct {
 	Name, Commit    string
 	LogVersion      uint8

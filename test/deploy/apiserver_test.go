@@ -81,8 +81,7 @@ func (c controlPlane) awaitPods(t *testing.T, namespace, want string) {
 }
 
 const (
-	manualPage           = "docs/operations/kubernetes.md"
-	releasesWithoutChart = 3
+	manualPage = "docs/operations/kubernetes.md"
 )
 
 // follow installs today's chart as a page says. It returns the shell that ran the page.
@@ -119,38 +118,22 @@ func TestAPIServer(t *testing.T) {
 		}
 	})
 
-	t.Run("over the manifest of each release", func(t *testing.T) {
-		for _, release := range releases.All() {
-			namespace := "release-" + release.Commit[:7]
-			c.restrict(t, namespace)
-			c.kubectl(t, release.File(t, "deploy/kubernetes.yaml"), "apply -f - -n "+namespace)
-			c.kubectl(t, "", "wait --for create pod/spoolraft-2 --timeout 2m -n "+namespace)
-			c.kubectl(t, read(t, "kubernetes.yaml"), "apply -f - -n "+namespace)
-			c.kubectl(t, "", "delete pods --all -n "+namespace)
-			c.awaitPods(t, namespace, "serve serve serve")
-			if claims := c.kubectl(t, "", "get pvc -o jsonpath={.items[*].metadata.name} -n "+namespace); claims != "data-spoolraft-0 data-spoolraft-1 data-spoolraft-2" {
-				t.Errorf("%s has the volume claims %s", namespace, claims)
-			}
+	t.Run("over the released manifest", func(t *testing.T) {
+		const namespace = "released"
+		c.restrict(t, namespace)
+		c.kubectl(t, releases.Latest().File(t, "deploy/kubernetes.yaml"), "apply -f - -n "+namespace)
+		c.kubectl(t, "", "wait --for create pod/spoolraft-2 --timeout 2m -n "+namespace)
+		c.kubectl(t, read(t, "kubernetes.yaml"), "apply -f - -n "+namespace)
+		c.kubectl(t, "", "delete pods --all -n "+namespace)
+		c.awaitPods(t, namespace, "serve serve serve")
+		if claims := c.kubectl(t, "", "get pvc -o jsonpath={.items[*].metadata.name} -n "+namespace); claims != "data-spoolraft-0 data-spoolraft-1 data-spoolraft-2" {
+			t.Errorf("%s has the volume claims %s", namespace, claims)
 		}
 	})
 
 	t.Run("over the released chart", c.checkUpgradeInPlace)
 	t.Run("changes that endanger the quorum", c.checkRefusals)
 	t.Run("the default bootstrap mode", c.checkDefaultBootstrap)
-
-	t.Run("the manual of each release", func(t *testing.T) {
-		for _, release := range releases.All()[releasesWithoutChart:] {
-			page := filepath.Join(t.TempDir(), release.Name+".md")
-			must(t, os.WriteFile(page, []byte(release.File(t, manualPage)), 0o600))
-			c.follow(t, page)
-			waits := c.kubectl(t, "", "get configmap spoolraft-size -o jsonpath={.data.bootstrap}") != "auto"
-			if hasStep := strings.Contains(release.File(t, manualPage), "cluster bootstrap"); waits != hasStep {
-				t.Errorf("%s: the pods wait for cluster bootstrap: %v, but the page runs it: %v", release.Name, waits, hasStep)
-			}
-			output(t, c.command(t, testtool.Helm, "uninstall", "spoolraft"))
-			c.kubectl(t, "", "delete pods,secrets,configmaps --all")
-		}
-	})
 
 	t.Run("the manual", func(t *testing.T) {
 		shell := c.follow(t, filepath.Join(root, manualPage))

@@ -20,29 +20,18 @@ func (c controlPlane) helm(t *testing.T, namespace, dir, values string, flags ..
 
 // checkUpgradeInPlace checks that a release keeps its StatefulSet and its volumes, also as a dependency.
 func (c controlPlane) checkUpgradeInPlace(t *testing.T) {
-	chartOf := func(commit string) string {
-		dir := t.TempDir()
-		archive := output(t, exec.Command("git", "-C", root, "archive", commit, "deploy"))
-		output(t, withInput(archive, exec.Command("tar", "-xC", dir)))
-		return filepath.Join(dir, "deploy/helm")
-	}
-	// The older chart records no bootstrap mode, so its cluster counts as formed even if no pod is ready.
-	released, older := chartOf(releases.Latest().Commit), chartOf("f7f9c4d2")
-	for namespace, tt := range map[string]struct {
-		from, to, image string
-		ready           bool
-	}{
-		"alone":            {released, chart, "image=spoolraft:1", true},
-		"dependency":       {parentOf(t, released), parentOf(t, chart), "spoolraft.image=spoolraft:1", true},
-		"older-alone":      {older, chart, "image=spoolraft:1", false},
-		"older-dependency": {parentOf(t, older), parentOf(t, chart), "spoolraft.image=spoolraft:1", false},
+	dir := t.TempDir()
+	archive := output(t, exec.Command("git", "-C", root, "archive", releases.Latest().Commit, "deploy"))
+	output(t, withInput(archive, exec.Command("tar", "-xC", dir)))
+	released := filepath.Join(dir, "deploy/helm")
+	for namespace, tt := range map[string]struct{ from, to, image string }{
+		"alone":      {released, chart, "image=spoolraft:1"},
+		"dependency": {parentOf(t, released), parentOf(t, chart), "spoolraft.image=spoolraft:1"},
 	} {
 		c.restrict(t, namespace)
 		output(t, c.helm(t, namespace, tt.from, tt.image))
 		c.awaitPods(t, namespace, "serve serve serve")
-		if tt.ready {
-			c.makeOnePodReady(t, namespace)
-		}
+		c.makeOnePodReady(t, namespace)
 		identities := "get statefulsets,pvc -o jsonpath={.items[*].metadata.uid} -n " + namespace
 		before := c.kubectl(t, "", identities)
 		for _, flag := range []string{"--reuse-values", "--reset-values"} {

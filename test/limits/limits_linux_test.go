@@ -159,35 +159,3 @@ func (r *run) check(b batch, outcomes []outcome) {
 		}
 	}
 }
-
-// One ordered batch could fill every disk of the fourth release, which then rejected even deletes.
-func TestUpgradeWithFullDisks(t *testing.T) {
-	const subscribers = 50
-	needMounts(t)
-	parts.NeedRelease(t)
-	released, err := parts.BuildCommit("28ffecaa", t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	binary := parts.Build(t)
-	c := start(t, released, 256, 192)
-	c.createQueues(subscribers)
-	b := batch{path: c.createTopic(subscribers), items: 1000, size: 6000, field: "group", names: 1}
-	await.Until(t, "the batch is stored", func() bool {
-		b.post(c.nodes[0])
-		return slices.Min(c.freeMiB()) < fullMiB
-	})
-	await.Until(t, "every disk is full", func() bool { return slices.Max(c.freeMiB()) < 16 })
-	for _, n := range c.nodes {
-		n.Kill()
-		n.Binary = binary
-		n.Start(t)
-	}
-	c.deleteQueues(subscribers)
-	stored := make(map[message]bool)
-	for i := range b.items {
-		stored[message{item: i}] = true
-	}
-	c.consume(stored)
-	c.awaitRoom()
-}

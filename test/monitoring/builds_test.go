@@ -28,8 +28,8 @@ func rollBackAfter(binary string) func(*testing.T, []*parts.Node, server) {
 			n.Binary = binary
 			n.Start(t)
 		}
-		await.Until(t, "the cluster takes what the release does not know", func() bool {
-			_, err := c.UpdateQueue(t.Context(), "orders", client.Settings{Paused: new(true)})
+		await.Until(t, "the cluster adopts a log version that the release does not know", func() bool {
+			_, err := c.FinishUpgrade(t.Context())
 			return err == nil
 		})
 		last.Kill()
@@ -47,6 +47,16 @@ func holdUpgradeTo(binary string) func(*testing.T, []*parts.Node, server) {
 		n.Binary, n.Flags = binary, append(n.Flags, "--upgrade", "manual")
 		n.Restart(t)
 	}
+}
+
+// buildWithNextLogVersion returns a binary that supports one more log version than the source does. An upgrade
+// to it therefore has a version to adopt, even if the source has that of the latest release.
+func buildWithNextLogVersion(t *testing.T) string {
+	t.Helper()
+	raise := mutant.Edit{File: "fsm/version.go", Old: "LastVersion Version = ", New: "OLD 1 + "}
+	binary := filepath.Join(t.TempDir(), "spoolraft")
+	must(t, mutant.Build(t.Context(), mutant.Server, []mutant.Bug{{Name: "next-log-version", Edits: []mutant.Edit{raise}}}, binary))
+	return binary
 }
 
 // buildWithBug returns a binary in which a planted bug can be switched on.

@@ -67,14 +67,13 @@ func TestEveryAlertFires(t *testing.T) {
 	}
 	binary := parts.Build(t)
 	parts.NeedRelease(t)
-	// rollBackAfter needs a release that cannot read the log of a newer cluster. The first release qualifies,
-	// because it does not support paused queues.
-	released, err := parts.BuildCommit(parts.FirstRelease, t.TempDir())
+	released, err := parts.BuildRelease(t.TempDir())
 	must(t, err)
+	later := buildWithNextLogVersion(t)
 	buggy := buildWithBug(t)
 	incidents := []incident{
-		{"spoolraft-held", parts.StartClusterOf(t, released, 1), holdUpgradeTo(binary), []string{"SpoolraftUpgradeHeld"}},
-		{"spoolraft-versions", parts.StartClusterOf(t, released, 3), rollBackAfter(binary), []string{"SpoolraftNodeOutdated"}},
+		{"spoolraft-held", parts.StartClusterOf(t, released, 1), holdUpgradeTo(later), []string{"SpoolraftUpgradeHeld"}},
+		{"spoolraft-versions", parts.StartClusterOf(t, released, 3), rollBackAfter(later), []string{"SpoolraftNodeOutdated"}},
 		{"spoolraft-group", append(parts.StartClusterOf(t, binary, 1), parts.StartClusterOf(t, binary, 1)...), shareKafkaGroup, []string{"SpoolraftChannelGroupShared"}},
 		{"spoolraft-bug", parts.StartClusterOf(t, binary, 2), runOnOneNode(buggy), []string{"SpoolraftStatesDiffer"}},
 		{"spoolraft-nodes", parts.StartClusterOf(t, binary, 3), loseNodes,

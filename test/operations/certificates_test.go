@@ -1,6 +1,7 @@
 package operations
 
 import (
+	"os"
 	"path/filepath"
 	"testing"
 
@@ -15,7 +16,7 @@ func TestOutsideCertificatesUnderLoad(t *testing.T) {
 	testtier.Need(t, testtier.Nightly, "upgrades a cluster and changes its CA")
 	parts.NeedRelease(t)
 	t.Parallel()
-	s := &sequence{t: t, manual: root, release: t.TempDir()}
+	s := &sequence{t: t, release: t.TempDir()}
 	_, err := parts.BuildRelease(s.release)
 	must(t, err)
 	const copyCertificate = "new_certificate issuing; for api in prod/nodes/*/api; do cp fullchain.pem $api/tls.crt; cp privkey.pem $api/tls.key; cp public.crt $api/ca.crt; done"
@@ -45,5 +46,7 @@ func TestOutsideCertificatesUnderLoad(t *testing.T) {
 	count := filepath.Join(t.TempDir(), "count")
 	s.run(`touch stop; wait $load; spoolraft queue list --json | grep -q "\"total\": *$(grep -c . sent | tee %s)," || echo the number of messages differs`, count)
 	s.play(parts.Build(t))
-	t.Logf("sends: %s", matching(t, count)[count])
+	sends, err := os.ReadFile(count)
+	must(t, err)
+	t.Logf("sends: %s", sends)
 }

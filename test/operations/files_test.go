@@ -11,8 +11,7 @@ import (
 
 const root = "../.."
 
-// notSource names the directories that hold build output, installed packages, or frozen copies of files
-// from an earlier release.
+// notSource names the directories that hold build output, installed packages or test data.
 var notSource = []string{"bin", "build", "dist", "out", "node_modules", "testdata", "venv", "__pycache__"}
 
 // sourceFiles lists the files under dir, relative to the root of the repository.
@@ -49,4 +48,18 @@ func read(t *testing.T, path string) string {
 		t.Fatal(err)
 	}
 	return string(text)
+}
+
+// checkout returns the absolute path of the repository.
+func checkout(t *testing.T) string {
+	dir, err := filepath.Abs(root)
+	must(t, err)
+	return dir
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
 }

@@ -18,9 +18,6 @@ const (
 
 // mistakes returns n of the steps. The first two are always the most likely ones.
 func (s *sequence) mistakes(n int) []func() {
-	if !s.hasPage("recovery.md") {
-		return nil
-	}
 	rarer := shuffled(s, []func(){s.resetAMajority, s.skipTheReset, s.restoreEveryNode, s.repeatAStep})
 	return append([]func(){s.restoreOneNode, s.restoreATruncatedBackup}, rarer...)[:n]
 }
@@ -42,9 +39,6 @@ func (s *sequence) restoreOneNode() {
 
 // restoreATruncatedBackup pastes the runbook with half a backup, which must leave every process alone.
 func (s *sequence) restoreATruncatedBackup() {
-	if s.manual != root { // The runbook of a release goes on after a failure.
-		return
-	}
 	node := s.anyNode()
 	s.t.Log(s.sent+1, "Restore half a backup on", node)
 	s.run("mv cluster.backup whole.backup; head -c $(($(wc -c < whole.backup) / 2)) whole.backup > cluster.backup")

@@ -23,8 +23,8 @@ import (
 const pageTimeout = 15 * time.Minute
 
 // pagePorts lists the addresses that the examples on a page may use. Each address lacks the last digit of
-// its port, so it stands for ten ports. Only the manuals of releases use the last one.
-var pagePorts = []string{"127.0.0.1:808", "127.0.0.1:700", "127.0.0.1:794", "127.0.0.1:639", "127.0.0.1:844", "127.0.0.1:900"}
+// its port, so it stands for ten ports.
+var pagePorts = []string{"127.0.0.1:808", "127.0.0.1:700", "127.0.0.1:794", "127.0.0.1:639", "127.0.0.1:844"}
 
 // pageMachines is the IP address prefix that the documentation pages use in examples with several
 // machines, where the nodes use their default ports. The test replaces it with a loopback prefix.
@@ -42,7 +42,7 @@ func TestPages(t *testing.T) {
 		}
 		t.Run(strings.TrimPrefix(path, "docs/"), func(t *testing.T) {
 			t.Parallel()
-			runPage(t, binary, checkout(t), filepath.Join(root, path), pageTimeout)
+			runPage(t, binary, filepath.Join(root, path), pageTimeout)
 		})
 	}
 }
@@ -62,7 +62,7 @@ func TestPagesAsTyped(t *testing.T) {
 				t.Fatal("another test runs this page, so its checks must come after its last example")
 			}
 			t.Parallel()
-			inShell(t, binary, checkout(t), pageTimeout, func(shell *exec.Cmd, local *strings.Replacer) {
+			inShell(t, binary, pageTimeout, func(shell *exec.Cmd, local *strings.Replacer) {
 				parts.RunPageAsTyped(t, shell, page, local)
 			})
 		})
@@ -87,8 +87,7 @@ func runsByItself(page string) bool {
 	return hasExamples && !strings.Contains(page, "\n<!-- run by: ")
 }
 
-// hasOwnChecks reports whether a page includes a check that no other test runs. The releases up to 0.8.0 never ran a
-// page with nothing else, so this does not apply to their manuals.
+// hasOwnChecks reports whether a page includes a check that no other test runs.
 func hasOwnChecks(page string) bool {
 	return strings.Contains(page, "\n<!-- check: ") && !strings.Contains(page, "\n<!-- run by: ")
 }
@@ -108,12 +107,12 @@ func TestRunbooksRunTheirCommands(t *testing.T) {
 	}
 }
 
-func runPage(t *testing.T, binary, repo, page string, timeout time.Duration) {
-	inShell(t, binary, repo, timeout, func(shell *exec.Cmd, local *strings.Replacer) { parts.RunPage(t, shell, page, 1, local) })
+func runPage(t *testing.T, binary, page string, timeout time.Duration) {
+	inShell(t, binary, timeout, func(shell *exec.Cmd, local *strings.Replacer) { parts.RunPage(t, shell, page, 1, local) })
 }
 
-// inShell gives run a shell in an empty directory, with repo as $REPO, and free ports in place of the manual's.
-func inShell(t *testing.T, binary, repo string, timeout time.Duration, run func(shell *exec.Cmd, local *strings.Replacer)) {
+// inShell gives run a shell in an empty directory, with the repository as $REPO, and free ports in place of the manual's.
+func inShell(t *testing.T, binary string, timeout time.Duration, run func(shell *exec.Cmd, local *strings.Replacer)) {
 	goEnv, err := exec.Command("go", "env", "GOENV").Output() // The shell below gets its own XDG_CONFIG_HOME, so it needs GOENV to find the user's Go settings.
 	if err != nil {
 		t.Fatal(err)
@@ -124,7 +123,7 @@ func inShell(t *testing.T, binary, repo string, timeout time.Duration, run func(
 	shell := exec.CommandContext(ctx, "bash")
 	shell.Cancel = func() error { return shell.Process.Signal(syscall.SIGTERM) } // SIGTERM lets the shell kill its jobs.
 	shell.Dir = work
-	shell.Env = append(os.Environ(), "REPO="+repo, "XDG_CONFIG_HOME="+work, "TMPDIR="+t.TempDir(), "SPOOLER_API=", "SPOOLER_KEY=",
+	shell.Env = append(os.Environ(), "REPO="+checkout(t), "XDG_CONFIG_HOME="+work, "TMPDIR="+t.TempDir(), "SPOOLER_API=", "SPOOLER_KEY=",
 		"GOENV="+strings.TrimSpace(string(goEnv)),
 		"PATH="+filepath.Dir(binary)+string(os.PathListSeparator)+os.Getenv("PATH"))
 	var ports []string

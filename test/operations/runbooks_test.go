@@ -6,17 +6,9 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-
-	"github.com/spoolraft/spoolraft/internal/releases"
-	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// This file finds the commands of a runbook for TestSequences, in today's manual and in those of the releases.
-
-// inMaintenance maps the headings of recovery.md to those of a manual that has its steps in maintenance.md.
-var inMaintenance = map[string]string{
-	replaceNode: "Replace a node's data", fromSurvivor: "Recover from quorum loss", fromBackup: "Restore a backup", oldData: "Delete the old data",
-}
+// This file finds the commands of a runbook for TestSequences.
 
 const (
 	loadFunctions = "Maintain a cluster under systemd"
@@ -30,7 +22,7 @@ const (
 	resetTheOtherSide = "3. Stop it, and reset it"
 )
 
-// sections maps the headings of a release's maintenance.md to their places in today's manual.
+// sections maps the tasks of maintenance to their places in the manual.
 var sections = map[string]struct{ page, heading string }{
 	loadFunctions:            {"systemd.md", "Maintain the cluster"},
 	"Add a node":             {"membership.md", "Add a node under systemd"},
@@ -86,17 +78,9 @@ func TestOmittedOutputHasItsCommand(t *testing.T) {
 	}
 }
 
-func (s *sequence) hasPage(name string) bool {
-	_, err := os.Stat(filepath.Join(s.manual, "docs/operations", name))
-	return err == nil
-}
-
 // runbook returns the commands for a task of maintenance.
 func (s *sequence) runbook(heading string) string {
-	if s.hasPage("maintenance.md") {
-		return s.example(s.manual, "maintenance.md", heading)
-	}
-	return s.examples(s.manual, sections[heading].page, sections[heading].heading, "console systemd")
+	return s.examples(root, sections[heading].page, sections[heading].heading, "console systemd")
 }
 
 // example returns the first console block under a heading.
@@ -120,9 +104,6 @@ func (s *sequence) blocks(source, page, heading, kind string) (blocks []string) 
 	}
 	block := regexp.MustCompile("(?s)```" + kind + "\n(?:\\$ (?:N|NODE|QUEUE)=[^\n]*\n)?(.*?)```")
 	for _, found := range block.FindAllStringSubmatch(section, -1) {
-		if source == s.release && showsExactOutput(releases.Latest()) {
-			found[1] = parts.Silent(s.t, found[1])
-		}
 		blocks = append(blocks, found[1])
 	}
 	if blocks == nil {

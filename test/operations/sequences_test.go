@@ -37,7 +37,7 @@ func TestSequences(t *testing.T) {
 	for seed := *firstSeed; seed < *firstSeed+*sequences; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
-			s := &sequence{t: t, Rand: rand.New(rand.NewPCG(seed, 0)), manual: root, release: release}
+			s := &sequence{t: t, Rand: rand.New(rand.NewPCG(seed, 0)), release: release}
 			s.draw(seed%2 == 1)
 			s.play(binary)
 		})
@@ -49,7 +49,7 @@ func TestSequences(t *testing.T) {
 func TestSafeguardsComeLater(t *testing.T) {
 	testtier.Need(t, testtier.Nightly, "restarts each node three times")
 	t.Parallel()
-	s := &sequence{t: t, manual: root}
+	s := &sequence{t: t}
 	s.simulate()
 	s.run("spoolraft cluster prepare prod n1=${NETWORK}1 n2=${NETWORK}2 n3=${NETWORK}3 > /dev/null; spoolraft context use prod")
 	s.script += s.example(root, "systemd.md", "2. Install and start the nodes") + s.runbook(loadFunctions)
@@ -71,7 +71,6 @@ type sequence struct {
 	*rand.Rand
 	t       *testing.T
 	script  string
-	manual  string // the source tree whose runbooks to follow
 	release string // the source tree of the latest release, with its binary
 
 	nodes    []string
@@ -86,11 +85,7 @@ func (s *sequence) play(binary string) {
 	page := filepath.Join(s.t.TempDir(), "sequence.md")
 	must(s.t, os.WriteFile(page, []byte("```console\n"+s.script+"```\n"), 0o600))
 	timeout := time.Duration(2+*rounds) * pageTimeout
-	if s.manual == root {
-		runPage(s.t, binary, checkout(s.t), page, timeout)
-		return
-	}
-	runPageOf(s.t, releases.Latest(), binary, checkout(s.t), page, timeout)
+	runPage(s.t, binary, page, timeout)
 }
 
 func (s *sequence) simulate() {
@@ -157,13 +152,9 @@ func (s *sequence) follow(heading, node string) {
 
 // repair follows a section of recovery.md, and leaves out the nodes that are unreachable.
 func (s *sequence) repair(heading, node string, unreachable ...string) {
-	if !s.hasPage("recovery.md") {
-		s.follow(inMaintenance[heading], node)
-		return
-	}
 	s.t.Log(s.sent+1, heading, node)
 	s.run("NODE=%s OTHERS='%s'", node, s.except(append([]string{node}, unreachable...)...))
-	s.script += s.example(s.manual, "recovery.md", heading)
+	s.script += s.example(root, "recovery.md", heading)
 }
 
 // except returns all other nodes, separated by spaces.
@@ -176,7 +167,7 @@ func (s *sequence) anyNode() string { return shuffled(s, s.nodes)[0] }
 func (s *sequence) install(fromRelease bool) {
 	s.nodes, s.machines = []string{"n1", "n2", "n3"}, 3
 	s.run("path=$PATH repo=$REPO; use_subdirectory n3 || echo failed")
-	source := s.manual
+	source := root
 	if fromRelease {
 		source, s.heldBack = s.release, s.anyNode()
 		s.run("PATH=$OLD:$PATH REPO=$OLD")
@@ -248,9 +239,6 @@ func (s *sequence) upgrade() {
 
 // upgradeAndGoBack finishes an upgrade, and returns all nodes to the release.
 func (s *sequence) upgradeAndGoBack() {
-	if !s.hasPage("recovery.md") {
-		return
-	}
 	s.run("spoolraft backup - > before-upgrade.backup")
 	before := slices.Clone(s.messages)
 	s.take(s.upgrade)
@@ -305,9 +293,6 @@ func (s *sequence) splitBrain(survivor string, majority []string) {
 
 // endSplitBrain sends a message to each of two clusters, and follows the procedure that must keep both.
 func (s *sequence) endSplitBrain() {
-	if s.manual != root { // The runbooks of the releases have no commands for this.
-		return
-	}
 	nodes := shuffled(s, s.nodes)
 	majority := nodes[(len(nodes)-1)/2:]
 	s.run("spoolraft queue create refunds --dedup-window 1h > /dev/null && spoolraft send refunds before > /dev/null")

@@ -32,29 +32,15 @@ func goBuild(binary string, flags []string) *exec.Cmd {
 	return exec.Command("go", slices.Concat([]string{"run", "-exec", "cp"}, flags, []string{server, binary})...)
 }
 
-// These are the commits of early releases, for tests that need a server without a later feature. The list
-// of all releases is [releases.All].
-const (
-	FirstRelease  = "72eb2f24125355ec6c245366af96919baf112615"
-	SecondRelease = "175251da3a1384b896086f722278b09b53506080"
-	ThirdRelease  = "7edd4acc4a4434f7ad44715388b84c5ce1fc4a39"
-)
-
-// NeedRelease skips the test if the Git history does not include every release.
+// NeedRelease skips the test if the Git history does not include the latest release.
 func NeedRelease(t testing.TB) {
 	t.Helper()
-	for _, r := range releases.All() {
-		r.Need(t)
-	}
+	releases.Latest().Need(t)
 }
 
-// BuildRelease unpacks the latest release into dir, and builds its binary there.
+// BuildRelease unpacks the latest release into dir, and puts its binary there.
 func BuildRelease(dir string, flags ...string) (binary string, err error) {
-	return BuildCommit(releases.Latest().Commit, dir, flags...)
-}
-
-// BuildCommit unpacks a commit into dir, and puts its binary there.
-func BuildCommit(commit, dir string, flags ...string) (binary string, err error) {
+	commit := releases.Latest().Commit
 	if err := releases.Unpack(commit, dir); err != nil {
 		return "", err
 	}

@@ -72,8 +72,7 @@ func TestOmittedOutputAndExitCodes(t *testing.T) {
 		{step{command: Silent(t, "$ a\n")}, "text\n", "0", false},
 		{step{command: "a\n", isHidden: true}, "", "1", true},
 		{step{command: "a\n", isHidden: true}, "text\n", "0", false},
-		{step{command: "a\n", isExact: true}, "text\n", "0", false},
-		{step{command: "a\n", want: "entry 1\n", isExact: true}, "entry 2\n", "0", false},
+		{step{command: "a\n", want: "entry 1\n", isHidden: true}, "entry 2\n", "0", false},
 	} {
 		if err := c.step.verify(c.got, c.code); (err == nil) != c.ok {
 			t.Errorf("%+v with the output %q and the exit code %s: %v", c.step, c.got, c.code, err)

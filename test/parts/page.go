@@ -21,7 +21,6 @@ type step struct {
 	command, want string
 	isCheck       bool // whether the command is hidden, and stands in for nothing that a reader does
 	isHidden      bool // whether the command is in a comment or on a page of the tests
-	isExact       bool // whether the command is run by RunPageExactly
 }
 
 // StandIn begins a hidden comment, or a page of the tests, whose commands do what the reader is told to do.
@@ -157,12 +156,11 @@ func Silent(t *testing.T, block string) string {
 // verify compares the output and the exit code of a command with what the page says.
 func (s step) verify(got, code string) error {
 	// Masks and omitted output serve the reader, so a hidden command gets neither.
-	isLiteral := s.isHidden || s.isExact
 	match := matches
-	if isLiteral {
+	if s.isHidden {
 		match = matchesExactly
 	}
-	mustBeSilent := isLiteral || strings.HasSuffix(s.command, printsNothing)
+	mustBeSilent := s.isHidden || strings.HasSuffix(s.command, printsNothing)
 	isOmitted := s.want == "" && !mustBeSilent
 
 	stated := exitsWith.FindStringSubmatch(s.command)
@@ -220,19 +218,6 @@ func RunPage(t *testing.T, shell *exec.Cmd, page string, atLeast int, local *str
 func RunPageAsTyped(t *testing.T, shell *exec.Cmd, page string, local *strings.Replacer) {
 	t.Helper()
 	runSteps(t, shell, slices.DeleteFunc(steps(t, page), func(s step) bool { return s.isCheck }), local)
-}
-
-// RunPageExactly is like RunPage, but masks nothing and ignores no output. The manuals up to 0.8.0 were written for it.
-func RunPageExactly(t *testing.T, shell *exec.Cmd, page string, local *strings.Replacer) {
-	t.Helper()
-	all := steps(t, page)
-	if len(all) == 0 {
-		t.Fatal("the page has no commands")
-	}
-	for i := range all {
-		all[i].isExact = true
-	}
-	runSteps(t, shell, all, local)
 }
 
 func runSteps(t *testing.T, shell *exec.Cmd, all []step, local *strings.Replacer) {

@@ -14,7 +14,7 @@ import (
 // fullSpool checks that messages without any retries outlast the refusals of their ack-and-publish.
 func fullSpool(t *testing.T, k kind, on target) {
 	const quota = 36 // The subscribers have room for 32 copies each.
-	s, ctx := newSite(t, k, on.nodes, client.Settings{MaxRetries: new(0)}), t.Context()
+	s, ctx := newSite(t, k, on, client.Settings{MaxRetries: new(0)}), t.Context()
 	_, err := s.UpdateSpool(ctx, s.spool, client.SpoolSettings{MaxMessages: new(int64(quota))})
 	must(t, err)
 	create(t, func() (any, error) { return s.CreateTopic(ctx, "events", client.TopicSettings{}) })

@@ -24,7 +24,7 @@ import (
 // gatewayError checks that a worker survives rejections that a gateway words as a node would: of its first receive,
 // of a few later ones in a row, and of an ack.
 func gatewayError(t *testing.T, k kind, on target) {
-	s := newSite(t, k, on.nodes, client.Settings{MaxRetries: new(0)})
+	s := newSite(t, k, on, client.Settings{MaxRetries: new(0)})
 	var receives, acks atomic.Int64
 	s.proxy(func(r *http.Request) {
 		route := path.Base(r.URL.Path)
@@ -49,7 +49,7 @@ type batchFile struct {
 // once and in order, except for one that exceeds the limit by itself, and the rest of its group.
 func behindDefaultNginx(t *testing.T, k kind, on target) {
 	const messages, oversizedInBase64, oversized = 1000, 980, 990
-	s := newSite(t, k, on.nodes, client.Settings{MaxRetries: new(0)})
+	s := newSite(t, k, on, client.Settings{MaxRetries: new(0)})
 	create(t, func() (any, error) { return s.CreateQueue(t.Context(), "next", client.Settings{}) })
 	log := s.startNginx()
 	var file batchFile

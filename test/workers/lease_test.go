@@ -47,7 +47,7 @@ func (s *site) startAndFreeze(see func(*http.Request), edit func(http.Header)) *
 // frozenDuringPoll checks that a thawed worker does not start a message that another consumer has finished. The
 // freeze is shorter than the worker's timeouts, which would hide the fault.
 func frozenDuringPoll(t *testing.T, k kind, on target) {
-	s := newSite(t, k, on.nodes, client.Settings{LeaseTimeoutSeconds: new(2)})
+	s := newSite(t, k, on, client.Settings{LeaseTimeoutSeconds: new(2)})
 	s.send("old")
 	worker := s.startAndFreeze(func(*http.Request) {}, func(http.Header) {})
 	_, err := s.UpdateQueue(t.Context(), "q", client.Settings{LeaseTimeoutSeconds: new(300)})
@@ -66,7 +66,7 @@ func frozenDuringPoll(t *testing.T, k kind, on target) {
 
 // shortFreeze checks that a worker whose lease may have run out, but has not, asks the cluster again, and then runs the message.
 func shortFreeze(t *testing.T, k kind, on target) {
-	s := newSite(t, k, on.nodes, client.Settings{LeaseTimeoutSeconds: new(60), MaxRetries: new(0)})
+	s := newSite(t, k, on, client.Settings{LeaseTimeoutSeconds: new(60), MaxRetries: new(0)})
 	s.send("order")
 	var thawed, confirmed atomic.Bool
 	worker := s.startAndFreeze(func(r *http.Request) {
@@ -85,7 +85,7 @@ func shortFreeze(t *testing.T, k kind, on target) {
 
 // ownSettlement checks that a handler which has acked its message runs beyond the end of its lease.
 func ownSettlement(t *testing.T, k kind, on target) {
-	s := newSite(t, k, on.nodes, client.Settings{LeaseTimeoutSeconds: new(4)})
+	s := newSite(t, k, on, client.Settings{LeaseTimeoutSeconds: new(4)})
 	s.send("settle")
 	worker := s.start()
 	end := s.awaitIdle().SampledAt.Add(5 * time.Second)
@@ -98,7 +98,7 @@ func ownSettlement(t *testing.T, k kind, on target) {
 // ownPostponement checks that a handler's postponement uses no retry, keeps its reason and the retention, and
 // is not followed by the worker's ack. During an upgrade, the handler gets the refusal at once.
 func ownPostponement(t *testing.T, k kind, on target) {
-	s := newSite(t, k, on.nodes, client.Settings{MaxRetries: new(0)})
+	s := newSite(t, k, on, client.Settings{MaxRetries: new(0)})
 	s.send("busy 1", "busy 2")
 	sent := s.messages("visible")
 	var first sync.Once

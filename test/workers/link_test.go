@@ -63,7 +63,7 @@ func startOnSlowLink(s *site) (*slowLink, *process) {
 // slowDownload checks a batch that takes longer to arrive than its leases and the worker's timeouts last.
 // Every message must run once without a retry, and the worker must then ask for less.
 func slowDownload(t *testing.T, k kind, on target) {
-	s := newSite(t, k, on.nodes, client.Settings{LeaseTimeoutSeconds: new(15), MaxRetries: new(0)})
+	s := newSite(t, k, on, client.Settings{LeaseTimeoutSeconds: new(15), MaxRetries: new(0)})
 	link, worker := startOnSlowLink(s)
 	outlastLeases([]longJob{{s, worker}})
 	link.fast.Store(true)
@@ -77,7 +77,7 @@ func slowDownload(t *testing.T, k kind, on target) {
 
 // stopDuringDownload checks that a stopping worker releases a batch without waiting for its payloads.
 func stopDuringDownload(t *testing.T, k kind, on target) {
-	s := newSite(t, k, on.nodes, client.Settings{MaxRetries: new(0)})
+	s := newSite(t, k, on, client.Settings{MaxRetries: new(0)})
 	_, worker := startOnSlowLink(s)
 	worker.stop()
 	if stats := s.stats(); stats.Pending != 0 || stats.Failed != 0 || stats.ReleasedTotal == 0 {
@@ -88,7 +88,7 @@ func stopDuringDownload(t *testing.T, k kind, on target) {
 // sharedRenewals checks that a worker renews many leases in a few requests.
 func sharedRenewals(t *testing.T, k kind, on target) {
 	const jobs = 30
-	s := newSite(t, k, on.nodes, client.Settings{LeaseTimeoutSeconds: new(15), MaxRetries: new(0)})
+	s := newSite(t, k, on, client.Settings{LeaseTimeoutSeconds: new(15), MaxRetries: new(0)})
 	var requests atomic.Int64
 	s.proxy(func(r *http.Request) {
 		if route := path.Base(r.URL.Path); route == "renew" || route == "settle-batch" {

@@ -20,7 +20,7 @@ const lossFor = 13 * time.Second
 // packetLoss checks that a request which cannot be repeated outlasts an outage of the network. That is the job
 // itself for "work --url", and a handler's send without a key for the other workers.
 func packetLoss(t *testing.T, k kind, on target) {
-	s := newSite(t, k, on.nodes, client.Settings{MaxRetries: new(0)})
+	s := newSite(t, k, on, client.Settings{MaxRetries: new(0)})
 	create(t, func() (any, error) { return s.CreateQueue(t.Context(), "next", client.Settings{}) })
 	outages := make(chan error, 100)
 	s.proxy(func(*http.Request) {}, func(r *http.Response) {

@@ -27,7 +27,7 @@ func BenchmarkUrgent(b *testing.B) {
 }
 
 func urgentFirst(t *testing.T, k kind, on target) {
-	newSite(t, k, on.nodes, client.Settings{}).passBacklog(200)
+	newSite(t, k, on, client.Settings{}).passBacklog(200)
 }
 
 // passBacklog checks that a worker holds no bulk message that it cannot start. All its slots are busy when

@@ -69,7 +69,7 @@ func (s *site) proxy(see func(*http.Request), observers ...func(*http.Response))
 // handles one message at a time. It must cancel the handler at the first such rejection, so that it can
 // take the next message.
 func invalidLease(t *testing.T, k kind, on target) {
-	s := newSite(t, k, on.nodes, client.Settings{LeaseTimeoutSeconds: new(9), MaxRetries: new(0)})
+	s := newSite(t, k, on, client.Settings{LeaseTimeoutSeconds: new(9), MaxRetries: new(0)})
 	const foreign = "from-another-cluster"
 	var rejections atomic.Int64
 	s.proxy(func(r *http.Request) {
@@ -94,7 +94,7 @@ func invalidLease(t *testing.T, k kind, on target) {
 // messages, and not on how many messages the worker can handle at once (its slots).
 func idleSlots(t *testing.T, k kind, on target) {
 	const messages, slots = 30, 40
-	s := newSite(t, k, on.nodes, client.Settings{RecvRateLimit: &client.RateLimit{IntervalMicros: 100_000, Burst: 1}})
+	s := newSite(t, k, on, client.Settings{RecvRateLimit: &client.RateLimit{IntervalMicros: 100_000, Burst: 1}})
 	var receives atomic.Int64
 	s.proxy(func(r *http.Request) {
 		if strings.Contains(r.URL.Path, "/recv") && len(s.out.lines("start ")) < messages {
@@ -115,7 +115,7 @@ func idleSlots(t *testing.T, k kind, on target) {
 // number of messages. A slot may have a receive, a renewal and a settlement in flight at once.
 func connectionsAreReused(t *testing.T, k kind, on target) {
 	const rounds, round, slots = 6, 24, 12
-	s := newSite(t, k, on.nodes, client.Settings{})
+	s := newSite(t, k, on, client.Settings{})
 	seen := s.proxy(func(*http.Request) {})
 	worker := s.start("--concurrency", strconv.Itoa(slots))
 	for i := range rounds { // The connections are idle between rounds, so a pool that is too small closes some.

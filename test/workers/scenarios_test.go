@@ -19,10 +19,7 @@ import (
 var stops = flag.Int("stops", 5, "how often each worker is stopped under load")
 
 // target is the cluster that a scenario runs against.
-type target struct {
-	nodes  []*parts.Node
-	legacy bool // whether it runs release 175251d, which has no failure reasons and cannot recognize a repeated receive or settlement
-}
+type target []*parts.Node
 
 func TestWorkers(t *testing.T) {
 	testtier.Need(t, testtier.CI, "starts processes")
@@ -31,16 +28,16 @@ func TestWorkers(t *testing.T) {
 	if testtier.Runs(testtier.All) {
 		parts.NeedRelease(t)
 		var err error
-		release, err = parts.BuildCommit(parts.SecondRelease, t.TempDir())
+		release, err = parts.BuildRelease(t.TempDir())
 		must(t, err)
 	}
 	kinds := workerKinds(t, binary)
 	all := together{t: t}
 	defer all.Wait()
 
-	shared := func(name, binary string, size int, legacy bool) {
+	shared := func(name, binary string, size int) {
 		all.run(name, func(t *testing.T) {
-			on := target{parts.StartClusterOf(t, binary, size, "--faults"), legacy}
+			on := target(parts.StartClusterOf(t, binary, size, "--faults"))
 			each := together{t: t}
 			defer each.Wait()
 			for _, k := range kinds {
@@ -50,7 +47,7 @@ func TestWorkers(t *testing.T) {
 				} {
 					each.runInTurn(name+"/"+k.name, func(t *testing.T) { scenario(t, k, on) })
 				}
-				if legacy {
+				if binary == release { // The remaining scenarios depend on the worker more than on the server.
 					continue
 				}
 				for name, scenario := range map[string]func(*testing.T, kind, target){
@@ -81,9 +78,9 @@ func TestWorkers(t *testing.T) {
 			}
 		})
 	}
-	shared("current", binary, 3, false)
+	shared("current", binary, 3)
 	if release != "" {
-		shared("175251d", release, 1, true)
+		shared("released", release, 1)
 		all.run("rolling-upgrade", func(t *testing.T) { rollingRestart(t, kinds, release, binary) })
 	}
 	all.run("rolling-restart", func(t *testing.T) { rollingRestart(t, kinds, binary, binary) })
@@ -94,7 +91,7 @@ func TestWorkers(t *testing.T) {
 // outage checks that with default settings, no message fails while the handler's database is
 // down for three seconds.
 func outage(t *testing.T, k kind, on target) {
-	s, orders := newSite(t, k, on.nodes, client.Settings{}), numbered(0, 100)
+	s, orders := newSite(t, k, on, client.Settings{}), numbered(0, 100)
 	s.send(orders...)
 	s.touch("down")
 	worker := s.start("--concurrency", "8")
@@ -105,10 +102,8 @@ func outage(t *testing.T, k kind, on target) {
 	s.awaitLines("start ", attempts)
 	time.Sleep(3 * time.Second) // This is the duration of the outage.
 	// Three seconds may not be enough on a slow machine, so extend the outage until the queue's counts show
-	// that messages are backing off or have failed. If the cluster runs an old release, a message that backs
-	// off keeps its lease and counts as pending. Only 8 handlers run at once, so more than 8 pending messages
-	// also show a backoff.
-	s.await("messages back off or fail", func(c client.Counts) bool { return c.Delayed > 0 || c.Pending > 8 || c.Failed > 0 })
+	// that messages are backing off or have failed.
+	s.await("messages back off or fail", func(c client.Counts) bool { return c.Delayed > 0 || c.Failed > 0 })
 	must(t, os.Remove(filepath.Join(s.dir, "down")))
 	stats := s.awaitIdle()
 	worker.stop()
@@ -125,7 +120,7 @@ func outage(t *testing.T, k kind, on target) {
 // poison checks a message whose handler crashes, hangs or fails permanently. Such a message must affect no
 // other message, and must get its own failure reason.
 func poison(t *testing.T, k kind, on target) {
-	s, orders := newSite(t, k, on.nodes, client.Settings{MaxRetries: new(1)}), numbered(0, 7)
+	s, orders := newSite(t, k, on, client.Settings{MaxRetries: new(1)}), numbered(0, 7)
 	s.send("poison", "invalid", "stuck")
 	s.send(orders...)
 	worker := s.start("--concurrency", "8", "--timeout", "5")
@@ -137,7 +132,7 @@ func poison(t *testing.T, k kind, on target) {
 		t.Fatalf("the queue is %+v", stats.Stats)
 	}
 	for i, want := range []struct{ by, reason string }{{"nack", "unexpected payload"}, {"fail", "no such customer"}, {"nack", "timed out"}} {
-		if m := failed[i]; m.FailedBy != want.by || !on.legacy && !strings.Contains(m.Reason, want.reason) {
+		if m := failed[i]; m.FailedBy != want.by || !strings.Contains(m.Reason, want.reason) {
 			t.Errorf("message %d failed by %s with the reason %q, want %+v", i, m.FailedBy, m.Reason, want)
 		}
 	}
@@ -145,7 +140,7 @@ func poison(t *testing.T, k kind, on target) {
 
 // fatalMessage checks that a message which kills its worker each time is the only one that fails.
 func fatalMessage(t *testing.T, k kind, on target) {
-	s := newSite(t, k, on.nodes, client.Settings{LeaseTimeoutSeconds: new(4), MaxRetries: new(4)})
+	s := newSite(t, k, on, client.Settings{LeaseTimeoutSeconds: new(4), MaxRetries: new(4)})
 	s.send("brief 1", "brief 2", "fatal", "brief 3", "brief 4")
 	worker := s.start("--concurrency", "8")
 	stats := s.await("every message is settled", func(c client.Counts) bool {
@@ -164,7 +159,7 @@ func fatalMessage(t *testing.T, k kind, on target) {
 // hangingTenant checks that a tenant whose jobs never end leaves one of two slots to another tenant.
 func hangingTenant(t *testing.T, k kind, on target) {
 	const orders = 80 // more than the turns after which a waiting tenant is served regardless of its share
-	s := newSite(t, k, on.nodes, client.Settings{})
+	s := newSite(t, k, on, client.Settings{})
 	s.sendAs("well", numbered(0, orders)...)
 	s.sendAs("hung", "wait 1", "wait 2", "wait 3")
 	worker := s.start("--concurrency", "2")
@@ -179,7 +174,7 @@ func hangingTenant(t *testing.T, k kind, on target) {
 // would make the same receives as these two, and would get that tenant's next message.
 func hangingFirstJob(t *testing.T, k kind, on target) {
 	const orders = 10
-	s := newSite(t, k, on.nodes, client.Settings{})
+	s := newSite(t, k, on, client.Settings{})
 	s.sendAs("hung", "wait 1", "wait 2")
 	s.sendAs("well", numbered(0, orders)...)
 	first := s.start("--concurrency", "1")
@@ -192,21 +187,13 @@ func hangingFirstJob(t *testing.T, k kind, on target) {
 	second.stop()
 }
 
-// lostResponses checks that each message is processed once although responses are lost. A legacy cluster
-// runs an older release that cannot recognize a repeated receive, so the messages of a lost receive
-// response are delivered again only when their leases expire. On a current cluster, the worker must get
-// those messages without waiting for that expiry.
+// lostResponses checks that each message is processed once although responses are lost. The worker must get
+// the messages of a lost receive response without waiting for their leases to expire.
 func lostResponses(t *testing.T, k kind, on target) {
-	settings := client.Settings{MaxRetries: new(0)}
-	operations := []string{"receives", "settlements"}
-	if on.legacy {
-		settings = client.Settings{LeaseTimeoutSeconds: new(10)}
-		operations = []string{"receive", "receive_batch", "ack", "settle_batch"}
-	}
-	s, orders := newSite(t, k, on.nodes, settings), numbered(0, 40)
+	s, orders := newSite(t, k, on, client.Settings{MaxRetries: new(0)}), numbered(0, 40)
 	s.send(orders...)
 	for _, node := range s.nodes {
-		for _, operation := range operations {
+		for _, operation := range []string{"receives", "settlements"} {
 			for _, fault := range []string{"drop", "502"} {
 				rule := client.FaultRule{Fault: fault, Operation: operation, Spool: s.spool, Probability: 0.2, Count: 10, Seed: new(uint32(len(fault)))}
 				_, err := connect(t, s.spool, node).AddFault(t.Context(), rule)
@@ -214,10 +201,9 @@ func lostResponses(t *testing.T, k kind, on target) {
 			}
 		}
 	}
-	if !on.legacy { // A worker that fills every batch makes so few receives that the rules above may spare them all.
-		_, err := connect(t, s.spool, s.nodes[0]).AddFault(t.Context(), client.FaultRule{Fault: "drop", Operation: "receives", Spool: s.spool, Count: 1})
-		must(t, err)
-	}
+	// A worker that fills every batch makes so few receives that the rules above may spare them all.
+	_, err := connect(t, s.spool, s.nodes[0]).AddFault(t.Context(), client.FaultRule{Fault: "drop", Operation: "receives", Spool: s.spool, Count: 1})
+	must(t, err)
 	worker := s.start("--concurrency", "4")
 	stats := s.awaitIdle()
 	worker.stop()
@@ -245,7 +231,7 @@ func lostResponses(t *testing.T, k kind, on target) {
 // processed twice.
 func stopsUnderLoad(t *testing.T, k kind, on target) {
 	const backlog = 500
-	s := newSite(t, k, on.nodes, client.Settings{})
+	s := newSite(t, k, on, client.Settings{})
 	var stats client.Counts
 	for stop := range *stops {
 		s.send(numbered(int(stats.AddedTotal), backlog-int(stats.Total))...)
@@ -267,7 +253,7 @@ func stopsUnderLoad(t *testing.T, k kind, on target) {
 // drainDeadline checks that a stopping worker releases its unfinished messages when --drain-timeout ends,
 // even if their handler ignores the cancellation. The release must not count as a retry.
 func drainDeadline(t *testing.T, k kind, on target) {
-	s := newSite(t, k, on.nodes, client.Settings{MaxRetries: new(0)})
+	s := newSite(t, k, on, client.Settings{MaxRetries: new(0)})
 	s.send("wait", "stuck")
 	worker := s.start("--concurrency", "3", "--drain-timeout", "1")
 	s.awaitLines("start ", 2)
@@ -280,7 +266,7 @@ func drainDeadline(t *testing.T, k kind, on target) {
 // secondSignal checks that a second signal stops a worker immediately, and that the worker
 // still releases its messages.
 func secondSignal(t *testing.T, k kind, on target) {
-	s := newSite(t, k, on.nodes, client.Settings{MaxRetries: new(0)})
+	s := newSite(t, k, on, client.Settings{MaxRetries: new(0)})
 	s.send("wait", "stuck")
 	worker := s.start("--concurrency", "2", "--drain-timeout", "600")
 	s.awaitLines("start ", 2)
@@ -302,7 +288,7 @@ func secondSignal(t *testing.T, k kind, on target) {
 // that holds its queue). After the suspension, the worker must ack the messages that it finished while the
 // spool was suspended.
 func suspension(t *testing.T, k kind, on target) {
-	s := newSite(t, k, on.nodes, client.Settings{MaxRetries: new(0), RecvRateLimit: &client.RateLimit{IntervalMicros: 200_000, Burst: 1}})
+	s := newSite(t, k, on, client.Settings{MaxRetries: new(0), RecvRateLimit: &client.RateLimit{IntervalMicros: 200_000, Burst: 1}})
 	s.send("wait")
 	worker := s.start("--concurrency", "2")
 	s.awaitLines("start ", 1)
@@ -325,7 +311,7 @@ func suspension(t *testing.T, k kind, on target) {
 // cannotWork checks that a worker whose receives are rejected says so while its last job still runs, and then
 // exits with an error.
 func cannotWork(t *testing.T, k kind, on target) {
-	s := newSite(t, k, on.nodes, client.Settings{LeaseTimeoutSeconds: new(3600)})
+	s := newSite(t, k, on, client.Settings{LeaseTimeoutSeconds: new(3600)})
 	s.proxy(func(r *http.Request) {
 		if len(s.out.lines("start ")) > 0 {
 			r.URL.Path = strings.Replace(r.URL.Path, "/queues/q/", "/queues/missing/", 1)
@@ -384,8 +370,6 @@ func finishLongJobs(t *testing.T, jobs []longJob) {
 			stats := job.awaitIdle()
 			job.worker.stop()
 			job.wantOnce("start ", append(numbered(0, 3), "wait", "invalid")...)
-			// After an upgrade, the failure reason proves that the worker has begun to use the new features, because a
-			// legacy cluster stores no reasons.
 			if failed := job.messages("failed"); stats.AckedTotal != 4 || len(failed) != 1 || !strings.Contains(failed[0].Reason, "no such customer") {
 				t.Errorf("the queue is %+v, and the failed messages are %+v", stats.Stats, failed)
 			}

@@ -72,7 +72,7 @@ func (s *site) serve(w http.ResponseWriter, r *http.Request, worker *process) {
 // its retention and a reason, and that each message keeps one id of its own, in single receives and in batches.
 func brokenService(t *testing.T, k kind, on target) {
 	const messages = 20
-	s := newSite(t, k, on.nodes, client.Settings{MaxRetries: new(0), RetentionSeconds: new(3600)})
+	s := newSite(t, k, on, client.Settings{MaxRetries: new(0), RetentionSeconds: new(3600)})
 	s.send(numbered(0, messages)...)
 	var repaired atomic.Bool
 	var ids sync.Map
@@ -105,7 +105,7 @@ func brokenService(t *testing.T, k kind, on target) {
 
 // retryAfter checks that Retry-After delays a message whether or not the failure counts.
 func retryAfter(t *testing.T, k kind, on target) {
-	s := newSite(t, k, on.nodes, client.Settings{})
+	s := newSite(t, k, on, client.Settings{})
 	s.send("500", "429", "503")
 	worker := s.startPosting(func(w http.ResponseWriter, r *http.Request, _ *process) {
 		payload, _ := io.ReadAll(r.Body)
@@ -128,7 +128,7 @@ func retryAfter(t *testing.T, k kind, on target) {
 // rejectedMessages checks that 422 fails a message at once, however many others have got it.
 func rejectedMessages(t *testing.T, k kind, on target) {
 	const messages = 50
-	s := newSite(t, k, on.nodes, client.Settings{})
+	s := newSite(t, k, on, client.Settings{})
 	var payloads []string
 	for i := range messages {
 		payloads = append(payloads, fmt.Sprint("invalid ", i))
@@ -145,7 +145,7 @@ func rejectedMessages(t *testing.T, k kind, on target) {
 // refusedTenant checks that other tenants continue while one is told to stay away.
 func refusedTenant(t *testing.T, k kind, on target) {
 	const messages = 200
-	s := newSite(t, k, on.nodes, client.Settings{MaxRetries: new(0)})
+	s := newSite(t, k, on, client.Settings{MaxRetries: new(0)})
 	s.sendAs("large", numbered(0, 5*messages)...)
 	worker := s.startPosting(func(w http.ResponseWriter, r *http.Request, _ *process) {
 		if r.Header.Get("Spooler-Tenant") == "large" {

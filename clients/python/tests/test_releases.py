@@ -1,4 +1,4 @@
-"""Programs written against a released package keep working."""
+"""Programs written against the latest release keep working."""
 
 import os
 import subprocess
@@ -6,32 +6,25 @@ import sys
 from pathlib import Path
 
 import griffe
-import pytest
 from conftest import RELEASES, ROOT, unpack_release
 
-# The changes that a later release has already made: the spool defaults to SPOOLER_SPOOL, and self is positional.
-ACCEPTED = {
-    "7edd4ac": {
-        "Client.__init__(spool): Parameter default was changed",
-        "Client.create_queue(self): Parameter kind was changed",
-        "Client.update_queue(self): Parameter kind was changed",
-    }
-}
+LATEST = list(RELEASES)[-1]
 
 
 def load(checkout: Path) -> griffe.Object | griffe.Alias:
     return griffe.load("spoolraft", search_paths=[checkout / "clients/python/src"], resolve_aliases=True)
 
 
-@pytest.mark.parametrize("release", list(RELEASES)[2:])  # The first two releases had no Python package.
-def test_public_names_and_signatures_are_kept(release: str, tmp_path: Path) -> None:
-    unpack_release(release, tmp_path)
-    breaks = {
-        f"{change.obj.path.split('.', 2)[-1]}({getattr(change.old_value, 'name', '')}): {change.kind.value}"
+def test_public_names_and_signatures_are_kept(tmp_path: Path) -> None:
+    unpack_release(LATEST, tmp_path)
+    found = {
+        f"python: {change.obj.path}({getattr(change.old_value, 'name', '')}): {change.kind.value}"
         for change in griffe.find_breaking_changes(load(tmp_path), load(ROOT))
         if change.kind is not griffe.BreakageKind.ATTRIBUTE_CHANGED_VALUE  # This kind compares source text.
     }
-    assert breaks == ACCEPTED.get(release, set())
+    lines = (ROOT / "internal/releases/breaks.txt").read_text().splitlines()
+    listed = {line for line in lines if line.startswith("python: ")}
+    assert found == listed, "internal/releases/breaks.txt must list exactly the deliberate breaks"
 
 
 DUMP = """
@@ -52,7 +45,7 @@ def test_pickles_pass_between_this_package_and_the_last_release(tmp_path: Path) 
         env = {**os.environ, "PYTHONPATH": str(checkout / "clients/python/src")}
         return subprocess.check_output([sys.executable, "-B", "-c", program], env=env, input=data)
 
-    unpack_release(list(RELEASES)[-1], tmp_path)
+    unpack_release(LATEST, tmp_path)
     for writer, reader in (ROOT, tmp_path), (tmp_path, ROOT):
         assert run(reader, LOAD, run(writer, DUMP)).split() == [b"1-1", b"1-2", b"x", b"1-3"]
 

@@ -1,4 +1,4 @@
-// Programs written against a released package still compile: its names, members and signatures are kept.
+// Programs written against the latest release still compile: its names, members and signatures are kept.
 
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
@@ -6,16 +6,16 @@ import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, wr
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { fileURLToPath } from "node:url";
+import { fileURLToPath, pathToFileURL } from "node:url";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 const tsc = join(root, "node_modules/.bin/tsc");
 const read = (...path) => readFileSync(join(...path), "utf8");
 
-const releases = read(root, "../../internal/releases/releases.txt")
-  .match(/^[^#\s]+ \S+/gm)
-  .map((line) => line.split(" "))
-  .slice(4); // The first four releases had no TypeScript package.
+const linesOf = (file) => read(root, "../../internal/releases", file).trimEnd().split("\n");
+
+const [, commit] = linesOf("releases.txt").at(-1).split(" ");
+const deliberateBreaks = linesOf("breaks.txt").filter((line) => line.startsWith("typescript: "));
 
 /** Copies declarations without their private members, which would make two versions of a class incompatible. */
 function copyPublic(from, to, edit = (text) => text) {
@@ -29,55 +29,67 @@ function copyPublic(from, to, edit = (text) => text) {
 const withTodaysWorkers = (text) =>
   text.replace("...workers: Worker<", '...workers: import("../../now/index.js").Worker<');
 
-/** Returns a program that compiles only if an entry point still offers what the released one did. */
-function comparison(entry, declarations) {
+/** Returns the lines of a program that compiles only if an entry point still offers what the released one did. */
+function comparison(entry, declarations, values) {
   const listed = [...declarations.matchAll(/^export (?:type )?\{(.*)\}/gm)].map((match) => match[1]);
   const declared = [...declarations.matchAll(/^export (?:interface|type|declare class) (\w+)/gm)].map((m) => m[1]);
   const types = [...listed, ...declared].join().match(/\b[A-Z]\w*/g);
-  const check = (name) => `
-    export const members${name}: keyof now.${name} = {} as keyof was.${name};
-    export const type${name}: Related<was.${name}, now.${name}> = true;`;
-  return `
-    import * as was from "./was/${entry}.js";
-    import * as now from "./now/${entry}.js";
+  return [
+    `import * as was from "./was/${entry}.js";`,
+    `import * as now from "./now/${entry}.js";`,
     // An argument's type may become wider, and a result's type narrower.
-    type Related<A, B> = [A] extends [B] ? true : [B] extends [A] ? true : false;
-    export const values: typeof was = now;
-    ${types.map(check).join("")}`;
+    "type Related<A, B> = [A] extends [B] ? true : [B] extends [A] ? true : false;",
+    ...values.map((name) => `export const value_${name}: typeof was.${name} = now.${name};`),
+    ...types.map((name) => `export const members_${name}: keyof now.${name} = {} as keyof was.${name};`),
+    ...types.map((name) => `export const type_${name}: Related<was.${name}, now.${name}> = true;`),
+  ];
 }
 
-/** Compares the release in dir with today's declarations after an edit, and returns the compiler's errors. */
-function breaks(dir, edit) {
+/** Compares the release in dir with today's declarations after an edit. It returns the breaks and the compiler's errors. */
+async function compare(dir, edit) {
   copyPublic(join(dir, "dist"), join(dir, "check/was"), withTodaysWorkers);
   copyPublic(join(root, "dist"), join(dir, "check/now"), edit);
+  const programs = {};
   for (const entry of ["index", "testing"]) {
-    writeFileSync(join(dir, `check/${entry}.ts`), comparison(entry, read(dir, `dist/${entry}.d.ts`)));
+    const values = Object.keys(await import(pathToFileURL(join(dir, `dist/${entry}.js`))));
+    programs[entry] = comparison(entry, read(dir, `dist/${entry}.d.ts`), values);
+    writeFileSync(join(dir, `check/${entry}.ts`), programs[entry].join("\n"));
   }
   const config = { extends: "../tsconfig.json", compilerOptions: { rootDir: ".", noEmit: true }, include: ["*.ts"] };
   writeFileSync(join(dir, "check/tsconfig.json"), JSON.stringify(config));
-  const { stdout, stderr } = spawnSync(tsc, ["--project", join(dir, "check")], { encoding: "utf8" });
-  return stdout + stderr;
+  const { stdout, stderr } = spawnSync(tsc, ["--project", "."], { cwd: join(dir, "check"), encoding: "utf8" });
+  const errors = stdout + stderr;
+
+  // An error outside the comparison's lines stands for itself.
+  const describe = (error) => {
+    const [, entry, line] = error.match(/^(index|testing)\.ts\((\d+),/) ?? [];
+    const name = programs[entry]?.[line - 1].match(/\bwas\.(\w+)/)?.[1];
+    return name ? `typescript: ${name} of ${entry}.js is gone or has changed` : error;
+  };
+  return { breaks: [...new Set(errors.match(/^\S.*/gm)?.map(describe))].sort(), errors };
 }
 
-for (const [name, commit] of releases) {
-  const archive = spawnSync("git", ["archive", commit, "."], { cwd: root, maxBuffer: 1 << 26 });
-  const skip = archive.status !== 0 && "the release is not in the Git history: run git fetch --unshallow";
+const archive = spawnSync("git", ["archive", commit, "."], { cwd: root, maxBuffer: 1 << 26 });
+const skip = archive.status !== 0 && "the release is not in the Git history: run git fetch --unshallow";
 
-  test(`the names of ${name} are kept`, { skip }, (t) => {
-    const dir = mkdtempSync(join(tmpdir(), "spoolraft-release-"));
-    t.after(() => rmSync(dir, { recursive: true }));
-    execFileSync("tar", ["-x", "-C", dir], { input: archive.stdout });
-    symlinkSync(join(root, "node_modules"), join(dir, "node_modules"));
-    execFileSync(tsc, ["--project", dir]);
+test("the names of the latest release are kept", { skip }, async (t) => {
+  const dir = mkdtempSync(join(tmpdir(), "spoolraft-release-"));
+  t.after(() => rmSync(dir, { recursive: true }));
+  execFileSync("tar", ["-x", "-C", dir], { input: archive.stdout });
+  symlinkSync(join(root, "node_modules"), join(dir, "node_modules"));
+  execFileSync(tsc, ["--project", dir]);
 
-    const { exports } = JSON.parse(read(root, "package.json"));
-    assert.deepEqual({ ...exports, ...JSON.parse(read(dir, "package.json")).exports }, exports);
-    assert.equal(breaks(dir), "");
+  const { exports } = JSON.parse(read(root, "package.json"));
+  assert.deepEqual({ ...exports, ...JSON.parse(read(dir, "package.json")).exports }, exports);
+  const { breaks, errors } = await compare(dir);
+  const advice = `internal/releases/breaks.txt must have exactly these lines for TypeScript:\n${breaks.join("\n")}`;
+  assert.deepEqual(breaks, deliberateBreaks.sort(), `${advice}\n\n${errors}`);
 
-    // The comparison must notice the loss of a function, a type, a method and an optional field.
-    for (const lost of ["runWorkers", "DrainOptions", "ackAndSend", "concurrency"]) {
-      const errors = breaks(dir, (text) => text.replaceAll(lost, "renamed"));
-      assert.match(errors, new RegExp(lost));
-    }
-  });
-}
+  // The comparison must notice the loss of a function, a type, a method and an optional field.
+  const owners = { runWorkers: "runWorkers", DrainOptions: "DrainOptions", ackAndSend: "Client", concurrency: "WorkerOptions" };
+  for (const [lost, owner] of Object.entries(owners)) {
+    const changed = await compare(dir, (text) => text.replaceAll(lost, "renamed"));
+    assert.match(changed.errors, new RegExp(lost));
+    assert.match(changed.breaks.join("\n"), new RegExp(`^typescript: ${owner} of `, "m"));
+  }
+});

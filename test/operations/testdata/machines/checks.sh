@@ -40,7 +40,7 @@ refuses() {
   eventually on "$1" '! systemctl is-active spoolraft' && eventually grep "$2" "$NETWORK${1#n}.log"
 }
 
-# use_subdirectory NODE configures a machine as a recovery by an earlier release left it. It runs before
+# use_subdirectory NODE puts a machine's data in a subdirectory of the usual place. It runs before
 # the manual defines "on".
 use_subdirectory() {
   ssh "root@$NETWORK${1#n}" 'mkdir -p /etc/spoolraft && printf "SPOOLRAFT_DATA=%s\n" /var/lib/spoolraft/recovered > /etc/spoolraft/environment'

@@ -6,14 +6,12 @@ import (
 	"github.com/spoolraft/spoolraft/internal/testtool"
 )
 
-// The test follows the manual of 28ffecaa, which sets no value but the image, runs no "cluster bootstrap",
-// and restores into a subdirectory.
-func TestReleasedSteps(t *testing.T) {
+func TestRestoreIntoASubdirectory(t *testing.T) {
 	testtool.Need(t, testtool.Helm)
 	in := newInstallation(t, "bootstrap=auto") // TestAPIServer shows that "helm install" chooses this mode.
 	in.replacePods()
 	in.awaitProbes()
-	in.exec(0, "", "cluster bootstrap") // The manual of f7f9c4d2 adds this step, which must still succeed.
+	in.exec(0, "", "cluster bootstrap") // This must succeed although the cluster has formed by itself.
 	in.run("queue create orders")
 	in.run("send orders before-the-backup")
 	backup := in.run("backup -")

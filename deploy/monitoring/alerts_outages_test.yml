@@ -8,6 +8,7 @@ tests:
     input_series:
       - {series: 'up{job="spoolraft", instance="a"}', values: 1 1 stale}
       - {series: 'spoolraft_raft_leader_known{job="spoolraft", instance="a"}', values: 1 1 stale}
+      - {series: 'spoolraft_cluster_healthy{job="spoolraft", instance="a"}', values: 1 1 stale}
     promql_expr_test:
       - expr: group by (alertname) (last_over_time(ALERTS{alertstate="firing"}[1h]))
         eval_time: 4m
@@ -18,6 +19,7 @@ tests:
     input_series:
       - {series: 'up{job="spoolraft", instance="a"}', values: 1x20}
       - {series: 'spoolraft_raft_leader_known{job="spoolraft", instance="a"}', values: 1x20}
+      - {series: 'spoolraft_cluster_healthy{job="spoolraft", instance="a"}', values: 1x20}
       - {series: 'spoolraft_voters_may_fail{job="spoolraft", instance="a"}', values: 1 0x19}
     promql_expr_test:
       - expr: group by (alertname) (last_over_time(ALERTS{alertstate="firing"}[1h]))
@@ -29,10 +31,12 @@ tests:
     input_series:
       - {series: 'up{job="spoolraft", instance="a"}', values: 1x20}
       - {series: 'spoolraft_raft_leader_known{job="spoolraft", instance="a"}', values: 1x20}
+      - {series: 'spoolraft_cluster_healthy{job="spoolraft", instance="a"}', values: 1x20}
       - {series: 'spoolraft_voters_may_fail{job="spoolraft", instance="a"}', values: 0x20}
       - {series: 'up{job="spoolraft", instance="b"}', values: 0x20}
       - {series: 'up{job="spoolraft", instance="c"}', values: 1x20}
       - {series: 'spoolraft_raft_leader_known{job="spoolraft", instance="c"}', values: 0x20}
+      - {series: 'spoolraft_cluster_healthy{job="spoolraft", instance="c"}', values: 0x20}
       - {series: 'spoolraft_voters_may_fail{job="spoolraft", instance="c"}', values: 0x20}
     promql_expr_test:
       - expr: group by (alertname) (last_over_time(ALERTS{alertstate="firing"}[1h]))
@@ -44,8 +48,10 @@ tests:
     input_series:
       - {series: 'up{job="spoolraft", instance="a"}', values: 1x10}
       - {series: 'spoolraft_raft_leader_known{job="spoolraft", instance="a"}', values: 1x10}
+      - {series: 'spoolraft_cluster_healthy{job="spoolraft", instance="a"}', values: 1x10}
       - {series: 'up{job="spoolraft", instance="b"}', values: 0 0 1 0 0 1 0 0 1 0}
       - {series: 'spoolraft_raft_leader_known{job="spoolraft", instance="b"}', values: _ _ 1 stale _ 1 stale _ 1 stale}
+      - {series: 'spoolraft_cluster_healthy{job="spoolraft", instance="b"}', values: _ _ 1 stale _ 1 stale _ 1 stale}
     promql_expr_test:
       - expr: group by (alertname) (last_over_time(ALERTS{alertstate="firing"}[1h]))
         eval_time: 9m
@@ -67,6 +73,7 @@ tests:
     input_series:
       - {series: 'up{job="spoolraft", instance="a"}', values: 1x15}
       - {series: 'spoolraft_raft_leader_known{job="spoolraft", instance="a"}', values: 1x15}
+      - {series: 'spoolraft_cluster_healthy{job="spoolraft", instance="a"}', values: 1x15}
       - {series: 'spoolraft_http_requests_total{job="spoolraft", instance="a", outcome="unavailable"}', values: 0+60x15}
     promql_expr_test:
       - expr: group by (alertname) (last_over_time(ALERTS{alertstate="firing"}[1h]))
@@ -78,6 +85,7 @@ tests:
     input_series:
       - {series: 'up{job="spoolraft", instance="a"}', values: 1x20}
       - {series: 'spoolraft_raft_leader_known{job="spoolraft", instance="a"}', values: 1x20}
+      - {series: 'spoolraft_cluster_healthy{job="spoolraft", instance="a"}', values: 1x20}
       - {series: 'spoolraft_voters_may_fail{job="spoolraft", instance="a"}', values: 0x20}
     promql_expr_test:
       - expr: group by (alertname) (last_over_time(ALERTS{alertstate="firing"}[1h]))
@@ -88,11 +96,14 @@ tests:
     input_series:
       - {series: 'up{job="spoolraft", instance="a"}', values: 1 0 1x18}
       - {series: 'spoolraft_raft_leader_known{job="spoolraft", instance="a"}', values: 1 stale 1x18}
+      - {series: 'spoolraft_cluster_healthy{job="spoolraft", instance="a"}', values: 1 stale 1x18}
       - {series: 'spoolraft_voters_may_fail{job="spoolraft", instance="a"}', values: 1 stale 0 0 1x16}
       - {series: 'up{job="spoolraft", instance="b"}', values: 1 1 0 1x17}
       - {series: 'spoolraft_raft_leader_known{job="spoolraft", instance="b"}', values: 1 1 stale 1x17}
+      - {series: 'spoolraft_cluster_healthy{job="spoolraft", instance="b"}', values: 1 1 stale 1x17}
       - {series: 'up{job="spoolraft", instance="c"}', values: 1 1 1 0 1x16}
       - {series: 'spoolraft_raft_leader_known{job="spoolraft", instance="c"}', values: 1 1 1 stale 1x16}
+      - {series: 'spoolraft_cluster_healthy{job="spoolraft", instance="c"}', values: 1 1 1 stale 1x16}
       - {series: 'spoolraft_http_requests_total{job="spoolraft", instance="a", outcome="unavailable"}', values: 0 9 18 27x17}
     promql_expr_test:
       - expr: group by (alertname) (last_over_time(ALERTS{alertstate="firing"}[1h]))

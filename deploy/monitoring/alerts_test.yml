@@ -6,7 +6,9 @@ tests:
     interval: 15s
     input_series:
       - {series: 'spoolraft_raft_leader_known{job="spoolraft", instance="a"}', values: 1 1 0x20}
+      - {series: 'spoolraft_cluster_healthy{job="spoolraft", instance="a"}', values: 1 1 0x20}
       - {series: 'spoolraft_raft_leader_known{job="spoolraft", instance="b"}', values: 1 1 0x20}
+      - {series: 'spoolraft_cluster_healthy{job="spoolraft", instance="b"}', values: 1 1 0x20}
       - {series: 'up{job="spoolraft", instance="a"}', values: 1x22}
     alert_rule_test:
       - {eval_time: 45s, alertname: SpoolraftNoLeader}
@@ -23,6 +25,7 @@ tests:
     interval: 15s
     input_series:
       - {series: 'spoolraft_raft_leader_known{job="spoolraft", instance="a"}', values: 1 stale}
+      - {series: 'spoolraft_cluster_healthy{job="spoolraft", instance="a"}', values: 1 stale}
       - {series: 'up{job="spoolraft", instance="a"}', values: 1 0x20}
       - {series: 'up{job="other", instance="b"}', values: 0x20}
     alert_rule_test:
@@ -33,7 +36,9 @@ tests:
     interval: 15s
     input_series:
       - {series: 'spoolraft_raft_leader_known{job="spoolraft", instance="a"}', values: 1 stale}
+      - {series: 'spoolraft_cluster_healthy{job="spoolraft", instance="a"}', values: 1 stale}
       - {series: 'spoolraft_raft_leader_known{job="spoolraft", instance="b"}', values: 1x22}
+      - {series: 'spoolraft_cluster_healthy{job="spoolraft", instance="b"}', values: 1x22}
       - {series: 'up{job="spoolraft", instance="a"}', values: 1 0x20}
     alert_rule_test:
       - {eval_time: 5m, alertname: SpoolraftNoLeader}
@@ -251,7 +256,7 @@ tests:
       - {series: 'spoolraft_spool_waiting_seconds{job="spoolraft", instance="a", spool="default"}', values: 3600x20 3601x20}
       - {series: 'spoolraft_spool_used_ratio{job="spoolraft", instance="a", spool="default", cap="messages"}', values: 0.9x20 0.91x20}
       - {series: 'spoolraft_certificate_expiry_timestamp_seconds{job="spoolraft", instance="a", certificate="api"}', values: 1209900x40}
-      - {series: 'spoolraft_certificate_renewal_due{job="spoolraft", instance="a", certificate="api"}', values: 0x5 1x34}
+      - {series: 'spoolraft_certificate_renewal_due{job="spoolraft", instance="a", certificate="api"}', values: 0x20 1x20}
       - {series: 'spoolraft_refused_files{job="spoolraft", instance="a"}', values: 0x20 2x20}
       - {series: 'spoolraft_file_rejected{job="spoolraft", instance="a", flag="keys"}', values: 0x20 1x20}
       - {series: 'spoolraft_file_rejected{job="spoolraft", instance="a", flag="tls"}', values: 1x1 0x39}

@@ -27,7 +27,7 @@ func ScheduleID(spool, name string) string {
 }
 
 // kindOfChannel returns the kind of the document that m.channels holds, or would hold, under a name. The
-// prefix alone does not decide, because a channel from an earlier release may have it.
+// prefix alone does not decide, because a channel that was stored before schedules existed may have it.
 func (m *Machine) kindOfChannel(name string) DocumentKind {
 	rest, prefixed := strings.CutPrefix(name, schedulePrefix)
 	spool, _, named := strings.Cut(rest, ":")

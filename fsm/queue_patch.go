@@ -13,7 +13,7 @@ type Patch struct {
 }
 
 // FullPatch returns the patch that gives a new queue the settings s. It leaves out each setting that was
-// introduced after log version [BaseVersion] and is zero in s, so that older nodes can read the patch.
+// introduced after log version [BaseVersion] and is zero in s, so that the patch needs no later version than its values do.
 func FullPatch(s Settings) Patch {
 	p := Patch{Set: baseFields, To: s}
 	for _, setting := range settingTable {
@@ -87,7 +87,7 @@ func (d *decoder) patch() Patch {
 }
 
 // AppendSettings appends the values of the settings that log version v introduced, as the log encodes
-// them. Version 0 selects the settings of the first release.
+// them. Version 0 selects the settings of [BaseVersion].
 func AppendSettings(dst []byte, s Settings, v Version) []byte { return s.append(dst, introducedBy(v)) }
 
 // DecodeSettings decodes the output of [AppendSettings] into s, and returns the rest of data. The error is

@@ -84,7 +84,7 @@ const (
 	FieldTenantConcurrency
 	FieldCoalesce
 
-	// baseFields are the settings of the first release.
+	// baseFields are the settings of [BaseVersion].
 	baseFields = FieldLeaseTimeout | FieldMaxRetries | FieldDedupWindow | FieldRetention | FieldRecvRateLimit
 )
 
@@ -119,7 +119,7 @@ var settingTable = []Setting{
 
 // settings adds a queue's settings to the hash. It runs for every command, so it reads the fields directly
 // instead of through the slower settingTable. A setting that a later version introduces must not affect
-// the hash while it is unset, so that the hash stays the same as in earlier releases.
+// the hash while it is unset, so that a state without it keeps its hash.
 func (h digest) settings(s *Settings) digest {
 	if b := s.RetryBackoff; b != (Backoff{}) || s.DeadLetterQueue != "" || s.UnlimitedRetries {
 		h = h.word(uint64(b.InitialSeconds)).word(uint64(b.MaxSeconds)).text(s.DeadLetterQueue).flag(s.UnlimitedRetries)
@@ -145,10 +145,10 @@ func (h digest) settings(s *Settings) digest {
 type Setting struct {
 	Name     string // the setting's name in the HTTP API and in queue files
 	Field    Field
-	Since    Version // the log version that introduced the setting, or 0 for the first release; a setting that was added later is off at its zero value
+	Since    Version // the log version that introduced the setting, or 0 for [BaseVersion]; a setting that was added later is off at its zero value
 	Min, Max uint32  // the bounds of a uint32
 
-	firstMax uint32 // if not 0, the first release's maximum; larger values need log version [WideSettings]
+	firstMax uint32 // if not 0, the maximum of [BaseVersion]; larger values need log version [WideSettings]
 	accessor
 }
 

@@ -53,7 +53,7 @@ func TestClaimsAreLikeAMap(t *testing.T) {
 	}
 }
 
-// Nodes of earlier releases pop one key at a time, and must reach the same state.
+// Stored hashes describe states from which one key was popped at a time.
 func TestPopSimultaneousIsLikeSinglePops(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 4))
 	together, singly := newDedupClaims(), newDedupClaims()

@@ -8,7 +8,7 @@ import (
 
 // The machine's revision counts changes to documents, such as channels and API keys. If the old cluster
 // never stored a document, a restore must leave the revision at 0. Any other value needs a newer snapshot
-// format, which nodes of older releases cannot read.
+// format than the state had.
 func TestSuccessionWithoutDocuments(t *testing.T) {
 	r := newRig(t)
 	r.m.Succeed("new", fsm.Secret{8})

@@ -12,10 +12,10 @@ import (
 	"github.com/spoolraft/spoolraft/internal/scenario"
 )
 
-// These tests run generated scenarios under today's rules and under those of two releases. The nightly tier
+// These tests run generated scenarios under today's rules and under those of two earlier log versions. The nightly tier
 // runs all of them, and -v prints the worst results.
 
-// underEachRule measures a scenario under the log versions of f7f9c4d2, 5b1cb401 and today.
+// underEachRule measures a scenario under the log versions 29 and 30, and under the latest.
 func underEachRule(measure func(fsm.Version) float64) scenario.Results {
 	return scenario.Results{Older: measure(fsm.FairShares), Latest: measure(fsm.SpareSlots), New: measure(fsm.LastVersion)}
 }
@@ -51,7 +51,7 @@ type onset string
 
 const (
 	afterWork      onset = "after work"       // The consumers have worked for a while.
-	afterUpgrade   onset = "after an upgrade" // They have done so under the rules of 5b1cb401.
+	afterUpgrade   onset = "after an upgrade" // They have done so under the rules of version 30.
 	afterQuiet     onset = "after quiet"      // They have emptied the queue, and then handled single messages.
 	afterScaleDown onset = "after scale-down" // A further consumer has worked beside them until now.
 	whileIdle      onset = "while idle"       // They wait in long polls on a new queue.
@@ -189,7 +189,7 @@ func (s tenantScenario) lostShare(t *testing.T, rules fsm.Version) float64 {
 	return max(0, 100-100*float64(own*s.tenants)/float64(all))
 }
 
-// TestGeneratedTenants requires exactly the results of a00a0305, because released rules cannot change. That release
+// TestGeneratedTenants requires exactly the recorded results of version 31, because released rules cannot change. That version
 // misses four goals, which only a new log version can meet.
 func TestGeneratedTenants(t *testing.T) {
 	const releasedMisses = 4
@@ -204,7 +204,7 @@ func TestGeneratedTenants(t *testing.T) {
 			t.Errorf("these results differ from the released ones:%s", line)
 		}
 		name, goal := "", lost.Better()+20
-		// TENANTS.md lists the cases that are not compared with both releases.
+		// TENANTS.md lists the cases that are not compared with both earlier versions.
 		switch worker := s.kind == ownWorker; {
 		case s.looksLone():
 			name, goal = "a hanging tenant, two consumers that look like one", 100

@@ -120,7 +120,7 @@ func TestALateRenewalNeedsAFreeSlot(t *testing.T) {
 	r.ok(late)
 }
 
-// An earlier release stored the MessageGroupId of a message in an SQS standard queue as opaque data in the
+// Before log version 28, the MessageGroupId of a message in an SQS standard queue is opaque data in the
 // message's envelope. The SQS API now uses that id as the tenant, but a message that was stored earlier
 // must not get a tenant after an upgrade.
 func TestEarlierMessagesBelongToTheUnnamedTenant(t *testing.T) {

@@ -15,14 +15,14 @@ import (
 	"github.com/spoolraft/spoolraft/internal/releases"
 )
 
-// bound pairs two commands. One is exactly at a limit of the first release, and the other is just beyond
+// bound pairs two commands. One is exactly at a limit of BaseVersion, and the other is just beyond
 // that limit.
 type bound struct {
 	name       string
 	at, beyond fsm.Command
 }
 
-// releasedBounds returns all numeric limits of the first release, commit 72eb2f2. This list never changes.
+// releasedBounds returns all numeric limits of BaseVersion. This list never changes.
 // A later release can raise a limit only by introducing a new log version.
 func releasedBounds() (bounds []bound) {
 	add := func(name string, base fsm.Command, at, beyond func(*fsm.Command)) {
@@ -87,7 +87,7 @@ func releasedBounds() (bounds []bound) {
 	return bounds
 }
 
-// A cluster that has never upgraded its log version has the same limits as the first release. If the
+// A cluster that has never upgraded its log version has the same limits as BaseVersion. If the
 // latest version accepts a command beyond one of those limits, Command.Needs must report that the command
 // needs a later version.
 func TestReleasedBounds(t *testing.T) {
@@ -113,8 +113,8 @@ func TestReleasedBounds(t *testing.T) {
 	}
 }
 
-// TestReleasedBounds26 pins what release 175251d accepts. A cluster on log version 26 rejects everything
-// that the first release rejects, except for the bounds that version 26 widened.
+// TestReleasedBounds26 pins what log version 26 accepts. A cluster on that version rejects everything
+// that BaseVersion rejects, except for the bounds that version 26 widened.
 func TestReleasedBounds26(t *testing.T) {
 	r := newRig(t)
 	r.ok(fsm.AdoptRules(26, false))
@@ -123,7 +123,7 @@ func TestReleasedBounds26(t *testing.T) {
 	for _, b := range releasedBounds() {
 		name, _, _ := strings.Cut(b.name, ",")
 		if accepted := r.do(b.beyond).Code != fsm.CodeInvalidCommand; accepted != slices.Contains(widened, name) {
-			t.Errorf("%s: accepted beyond the first release's bound: %v", b.name, accepted)
+			t.Errorf("%s: accepted beyond the bound of BaseVersion: %v", b.name, accepted)
 		}
 	}
 	beyond := fsm.Settings{LeaseTimeoutSeconds: 31_536_001, MaxRetries: 65_536, RetentionSeconds: 31_536_001}
@@ -150,7 +150,7 @@ func TestReleasedCommands(t *testing.T) {
 	})
 }
 
-// Every command that the first release does not support must declare the version that it needs.
+// Every command that BaseVersion does not support must declare the version that it needs.
 func TestEachCommandNeedsItsVersion(t *testing.T) {
 	for _, named := range slices.Concat(queueCommands(), channelCommands(), spoolCommands()) {
 		if v := named.c.Needs(); v > fsm.BaseVersion {
@@ -165,8 +165,8 @@ func TestEachCommandNeedsItsVersion(t *testing.T) {
 	}
 }
 
-// Every query that was added after the first release must declare the log version that it needs. The first
-// release ignores unknown fields, so it would silently answer a different query.
+// Every query that was added after BaseVersion must declare the log version that it needs. A node
+// ignores unknown fields, so it would silently answer a different query.
 func TestEachQueryNeedsItsVersion(t *testing.T) {
 	known := []string{"Kind", "Spool", "Queue", "Names", "Match", "Limit", "After", "AfterMessage", "State", "Token", "Document", "Name"}
 	for i := range reflect.TypeFor[fsm.Query]().NumField() {
@@ -261,11 +261,11 @@ func TestGoldenBacklog(t *testing.T) {
 }
 
 // TestGoldenSession pins the effect of 30,000 commands that exercise every rule many times, in a cluster
-// that has never upgraded its log version. The first release wrote logs like this one, and each entry must
+// that has never upgraded its log version. Stored logs look like this one, and each entry must
 // keep its meaning.
 func TestGoldenSession(t *testing.T) { golden(t, "session.golden", session(t, 0)) }
 
-// TestGoldenSession26 is like TestGoldenSession, for version 26 (release 175251d). It also covers jobs,
+// TestGoldenSession26 is like TestGoldenSession, for version 26. It also covers jobs,
 // pauses and trace contexts, and pins the encoded results.
 func TestGoldenSession26(t *testing.T) { golden(t, "session26.golden", session(t, 26)) }
 

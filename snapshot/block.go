@@ -16,8 +16,8 @@ import (
 // lowest one that can hold the state.
 const Version = 8
 
-// versionOf returns the lowest format version that can hold the state, so that earlier releases can read
-// the snapshot for as long as possible.
+// versionOf returns the lowest format version that can hold the state, so that a rollback can read
+// the snapshot until the cluster adopts a later log version.
 //
 //   - Version 2 added documents, which are stored configuration such as channels and API keys.
 //   - Version 3 added the log version that the cluster has upgraded to.

@@ -280,7 +280,7 @@ func checkGolden(t *testing.T, path string, m *fsm.Machine) {
 	}
 }
 
-// A snapshot has the lowest format version that can hold its state, so that earlier releases can read it.
+// A snapshot has the lowest format version that can hold its state, so that a rollback can read it.
 func TestTheLowestVersionIsWritten(t *testing.T) {
 	for want, m := range map[uint32]*fsm.Machine{1: smallMachine(t), 2: channelMachine(t), 3: adoptingMachine(t), 4: deliveryMachine(t), 5: birthMachine(t)} {
 		if got := binary.LittleEndian.Uint32(write(t, m)[8:]); got != want {

@@ -1,4 +1,4 @@
-// Package scenario helps a test to compare a rule with those of earlier releases on generated scenarios.
+// Package scenario helps a test to compare a rule with earlier ones on generated scenarios.
 package scenario
 
 import (
@@ -25,10 +25,10 @@ func Sample[S any](all []S, n int) []S {
 type Results struct{ Older, Latest, New float64 }
 
 func (r Results) String() string {
-	return fmt.Sprintf("f7f9c4d2 %.4g, 5b1cb401 %.4g, now %.4g", r.Older, r.Latest, r.New)
+	return fmt.Sprintf("older rule %.4g, previous rule %.4g, now %.4g", r.Older, r.Latest, r.New)
 }
 
-// Better returns the result of the better release.
+// Better returns the result of the better of the earlier rules.
 func (r Results) Better() float64 { return min(r.Older, r.Latest) }
 
 // Worst holds each rule's worst result, by the name of the measurement.

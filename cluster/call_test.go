@@ -17,7 +17,7 @@ import (
 // attempt submits a command once, without waiting for a leader or retrying.
 func (n *Node) attempt(ctx context.Context, cmd *fsm.Command) (fsm.Result, error) {
 	out := propose.NewDispatcher(propose.DispatcherConfig{
-		Raft: n.raft, Requests: lifecycle.New(n.log, nil).Requests(), LeaderWait: -1, Rules: n.replica.Rules,
+		Raft: n.raft, Requests: lifecycle.New(n.log, nil).Requests(), LeaderWait: -1,
 		Offer: n.offer, Explain: func(err error) error { return err },
 	}).Do(ctx, cmd, nil)
 	return out.Result, out.Err

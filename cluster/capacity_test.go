@@ -218,15 +218,12 @@ func TestALowDisk(t *testing.T) {
 	})
 }
 
-// When the leader rejects a forwarded command, the follower receives the cause, unless the follower runs a
-// release that would not understand it.
+// When the leader rejects a forwarded command, the follower receives the cause.
 func TestAFollowerLearnsWhyTheLeaderRefused(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		u := newUsage(map[string]int64{"a": 1000, "b": 1000, "c": 1000})
 		c := newCluster(t, 3, func(name string, cfg *Config) {
-			if cfg.Memory = u.memory[name]; name == "c" {
-				cfg.tuning.version = propose.ExplainedRefusals - 1
-			}
+			cfg.Memory = u.memory[name]
 		})
 		leader := c.leader()
 		makeQueue(t, leader, "q")
@@ -237,7 +234,7 @@ func TestAFollowerLearnsWhyTheLeaderRefused(t *testing.T) {
 		receive.ReceiveKey[0]++
 		await.Until(t, "the leader's memory is critical", leader.capacity.Critical)
 		for _, n := range c.followers() {
-			want := map[bool]error{false: propose.ErrCritical, true: propose.ErrUnexplained}[name(n) == "c"]
+			want := propose.ErrCritical
 			await.Until(t, name(n)+" reports: "+want.Error(), func() bool {
 				_, err := n.Do(within(t), &receive)
 				return err == want

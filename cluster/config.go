@@ -50,7 +50,7 @@ type Config struct {
 	// [storage.RequestBootstrap] on one of the initial members.
 	ManualBootstrap bool
 	// ManualUpgrade keeps the cluster at its log version and snapshot format until [Node.FinishUpgrade], so that
-	// it can return to the previous release. One member with it suffices.
+	// it can return to the previous release. One member with it suffices. It holds no cluster below [fsm.MinVersion].
 	ManualUpgrade bool
 
 	// The node reports Version and API in the cluster's status.
@@ -104,6 +104,7 @@ type tuning struct {
 	snapshotBytes int64         // the minimum growth of the log between snapshots
 	clockLimit    time.Duration // the largest tolerated clock jump, and the largest tolerated offset from the quorum's clocks
 	version       fsm.Version   // the highest log version that this node reports as supported
+	minVersion    fsm.Version   // the lowest log version at which this node serves
 
 	storage.Tuning
 
@@ -134,7 +135,7 @@ func defaultTuning() tuning {
 		confirmTimeout: 2 * time.Second, turnTimeout: time.Second,
 		goneAfter: 5 * time.Second, promoteAfter: time.Second,
 		minFreeBytes: 64 << 20, snapshotBytes: 64 << 20, clockLimit: 5 * time.Second,
-		version:   fsm.LastVersion,
+		version: fsm.LastVersion, minVersion: fsm.MinVersion,
 		diskSpace: storage.DiskSpace, Tuning: storage.DefaultTuning(),
 	}
 }

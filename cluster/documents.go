@@ -47,7 +47,7 @@ func (n *Node) ClusterID() string { return n.identity.ClusterID() }
 func (n *Node) Rules() fsm.Version { return n.replica.Rules() }
 
 // Upgraded reports whether the cluster was bootstrapped before the log version [fsm.LaterDefaults], and so
-// still uses the first release's default settings.
+// still uses the default settings of [fsm.DefaultSettings].
 func (n *Node) Upgraded() bool { return n.replica.Upgraded() }
 
 // AppliedIndex returns the log index of the state that [Node.Documents] reads.
@@ -55,17 +55,3 @@ func (n *Node) AppliedIndex() uint64 {
 	return n.replica.Read(fsm.Query{Kind: fsm.QueryDocument, Document: fsm.ChannelDocument}).AppliedIndex
 }
 
-// AdoptedRules is like [Node.Rules], but also knows of an adoption that only other members have applied so far.
-func (n *Node) AdoptedRules() fsm.Version { return n.versions.Adopted() }
-
-// PeerVersions returns, by node id, the [Config.Version] that each other member last reported. It is "" for a member
-// that this process has never reached.
-func (n *Node) PeerVersions() map[string]string {
-	versions := make(map[string]string)
-	if n.raft.Instance() != nil {
-		for _, id := range n.raft.Peers() {
-			versions[id.Node()] = n.mesh.Contact(id).Version
-		}
-	}
-	return versions
-}

@@ -129,3 +129,13 @@ func sendGarbage(t *testing.T, address string) {
 		tcp.Close()
 	}
 }
+
+// awaitQueue waits until a node has created a queue with a deduplication window, however often the leader
+// changes before that.
+func awaitQueue(t *testing.T, n *Node, queue string) {
+	t.Helper()
+	await.UntilState(t, "a write succeeds", func() (bool, error) {
+		_, err := n.Do(within(t), &fsm.Command{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: queue, Patch: withDedupWindow})
+		return err == nil, err
+	})
+}

@@ -23,7 +23,7 @@ import (
 func (n *Node) healthReport() health.Report {
 	now := time.Now()
 	r := health.Report{Stalled: time.Duration(n.stalled.Load()), Resting: n.backoff.Load().Resting(now)}
-	r.Work = max(n.meter.Recent(now), 1) // Zero stands for an earlier release.
+	r.Work = n.meter.Recent(now)
 	r.RoundTrip = n.quorumRoundTrip(func(l *peer.Link) time.Duration { return n.mesh.RoundTrip(l.Peer) })
 	r.FsyncLow, r.FsyncHigh, _ = n.store.Watch.FsyncTimes()
 	r.Preparing = (n.raft.IsLeader() || n.store.Log.WriteFailure() != nil) && !n.raft.Serving()
@@ -174,9 +174,8 @@ func (n *Node) votersOf(members []Member) (voters health.Voters) {
 
 func (n *Node) voterOf(m Member) health.Voter {
 	s := n.statusOf(m.id())
-	seen := health.Incoming{Pings: n.mesh.IsPingedBy(m.id()), NewConnections: n.acceptor.AcceptedWithin(health.TrialInterval)}
 	return health.Voter{
-		Report: s.Health.Completed(n.self, seen), ID: m.id(), Leads: m.Role == RoleLeader, Reachable: m.Reachable, Well: m.well(), Last: s.Last, Obstacle: s.Obstacle.Detail,
+		Report: s.Health, ID: m.id(), Leads: m.Role == RoleLeader, Reachable: m.Reachable, Well: m.well(), Last: s.Last, Obstacle: s.Obstacle.Detail,
 		Committed: s.Commit, Applied: s.Applied,
 		Unfit: m.Behind == mesh.ReasonApplying || m.DiskFull || m.Outdated || m.Diverged,
 	}
@@ -265,5 +264,5 @@ func (n *Node) quorumRoundTrip(of func(*peer.Link) time.Duration) time.Duration 
 		return 0
 	}
 	slices.Sort(times)
-	return times[needed-1]
+	return max(times[needed-1], 1)
 }

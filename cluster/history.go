@@ -50,8 +50,6 @@ func (h *historian) sample(nowMs int64) {
 }
 
 // waitingSince returns when the longest-waiting deliverable message became ready, or 0 if there is none.
-// Unlike [fsm.Stats.DeliverableSinceMs], it also works before the cluster has upgraded to log version
-// [fsm.DeliveryOptions].
 func waitingSince(q fsm.SavedQueue, nowMs int64) int64 {
 	if since, ok := q.FirstVisibleMs(); ok && since <= nowMs {
 		return since

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"maps"
 	"time"
 
@@ -113,12 +114,21 @@ func (n *Node) needsSnapshot(id member.ID) bool {
 	return err == nil && first != 1
 }
 
-// acceptsPipeline reports whether a member's running process understands append streams, which are
-// connections that carry only pipelined AppendEntries requests in package peer's own encoding. It is false while
+// raftAddress returns the address for a Raft connection to a member, if this node may open one.
+func (n *Node) raftAddress(id member.ID) (string, error) {
+	if n.versions.BelowFloor() {
+		return "", errBelowFloor
+	}
+	return n.checker.RaftAddress(id)
+}
+
+var errBelowFloor = errors.New("this node has not upgraded its data yet")
+
+// acceptsPipeline reports whether to open an append stream to a member, which is a connection that
+// carries only pipelined AppendEntries requests in package peer's own encoding. It is false while
 // new connections to the member fail, because Raft would wait for another attempt before each entry.
 func (n *Node) acceptsPipeline(id member.ID) bool {
-	l := n.mesh.Link(id)
-	return l != nil && l.Process().LogVersion >= fsm.OverlappingEntries && !n.mesh.Unreached(id)
+	return n.mesh.Link(id) != nil && !n.mesh.Unreached(id)
 }
 
 // appliedSnapshot returns the index and term of the last entry in the newest snapshot. It returns zeros

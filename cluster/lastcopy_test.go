@@ -2,12 +2,9 @@ package cluster
 
 import (
 	"bytes"
-	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"syscall"
 	"testing"
 
@@ -44,12 +41,11 @@ func cutAllLogs(t *testing.T, c *testCluster) {
 	}
 }
 
-// withOldVoter configures a node as [smallMemory] does. It also makes node c act like an older release,
-// which supports only the log versions before [fsm.PayloadIdentity].
-func withOldVoter(name string, cfg *Config) {
-	if smallMemory(name, cfg); name == "c" {
-		cfg.tuning.version = fsm.PayloadRepair
-	}
+// withoutBirths configures a node as [smallMemory] does. The node writes a log in which a moved message does
+// not record its original id.
+func withoutBirths(name string, cfg *Config) {
+	smallMemory(name, cfg)
+	cfg.tuning.version, cfg.tuning.minVersion = fsm.PayloadRepair, fsm.PayloadRepair
 }
 
 // suspectAll makes a node check all its payload files, by reporting a failed read of each payload.
@@ -186,10 +182,14 @@ func TestAReturningNodeKeepsTheLastCopy(t *testing.T) {
 		runVirtual(t, what, func(t *testing.T) {
 			config := smallMemory
 			if test.upgraded {
-				config = withOldVoter
+				config = withoutBirths
 			}
 			c := newCluster(t, 3, config)
-			stockBacklog(t, c, 400)
+			makeQueue(t, c.leader(), "q")
+			for i := range 400 { // A log without births has no bundles either.
+				mustDo(t, c.leader(), keyed("q", key(i), payloadOf(i)))
+			}
+			onDisk(t, c, 200)
 			c.settled()
 			holder := c.nodes["c"]
 			if test.inSnapshot {
@@ -253,85 +253,6 @@ func TestAMissingFileStopsOnlyItsMessages(t *testing.T) {
 			awaitComplete(t, n)
 		}
 	})
-}
-
-// behindOldVoter returns a stopped cluster with a backlog. The voter "c" runs an earlier log version and
-// needs a snapshot. The function also returns the file in which node "a" stores the first payload.
-func behindOldVoter(t *testing.T) (c *testCluster, file string) {
-	c = newCluster(t, 3, withOldVoter)
-	await.Until(t, "the cluster has adopted the old version", func() bool { return c.nodes["a"].Rules() == fsm.PayloadRepair })
-	c.stop("c")
-	stockBacklog(t, c, 400)
-	cutAllLogs(t, c)
-	file = firstFile(t, c.nodes["a"])
-	c.stopAll()
-	c.change = withOldVoter
-	return c, file
-}
-
-// awaitQueue waits until a node has created a queue with a deduplication window, however often the leader
-// changes before that.
-func awaitQueue(t *testing.T, n *Node, queue string) {
-	t.Helper()
-	await.UntilState(t, "a write succeeds", func() (bool, error) {
-		_, err := n.Do(within(t), &fsm.Command{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: queue, Patch: withDedupWindow})
-		return err == nil, err
-	})
-}
-
-func TestAnOldVoterCompletesAQuorumDespiteADamagedPayload(t *testing.T) {
-	virtual(t, func(t *testing.T) {
-		c, file := behindOldVoter(t)
-		flip(t, file, []byte(payloadOf(0)))
-		c.start("c")
-		awaitQueue(t, c.start("a"), "other")
-	})
-}
-
-// Node "c" runs an earlier release and needs a snapshot. The leader lacks payloads, so it cannot send the
-// whole state. While "b" is down, it may not send "c" an outline (a snapshot without payloads) either, so
-// writes fail. The status and the errors must name "c", and upgrading it ends the outage.
-func TestAStrandedVoterIsNamed(t *testing.T) {
-	virtual(t, func(t *testing.T) {
-		c, file := behindOldVoter(t)
-		if err := os.Remove(file); err != nil {
-			t.Fatal(err)
-		}
-		const advice = "Upgrade c"
-		a := c.start("a")
-		c.start("c")
-		await.UntilState(t, "a write is rejected with the cause", func() (bool, error) {
-			_, err := a.Do(within(t), &fsm.Command{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: "other"})
-			return errors.Is(err, fsm.ErrNotApplied) && strings.Contains(err.Error(), advice), err
-		})
-		await.Until(t, "the status has the cause", func() bool {
-			return strings.Contains(strings.Join(a.Overview(within(t)).Warnings, ""), advice)
-		})
-		c.stop("c")
-		c.change = smallMemory
-		c.start("c")
-		awaitQueue(t, a, "other")
-	})
-}
-
-// A voter that runs a release before log version [fsm.PayloadIdentity] normally gets a snapshot with all
-// payloads, not an outline (a snapshot without them). The leader cannot ask an unreachable voter for its
-// release, so it must assume an old one until the cluster has upgraded to that version.
-func TestAnUnreachableVoterIsOldOnlyBeforeAdoption(t *testing.T) {
-	t.Parallel()
-	for version, want := range map[fsm.Version]bool{fsm.PayloadRepair: false, fsm.PayloadIdentity: true} {
-		runVirtual(t, fmt.Sprint(version), func(t *testing.T) {
-			c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.tuning.version = version })
-			leader := c.leader()
-			away := c.others(name(leader))[0]
-			c.settled()
-			c.stop(name(away))
-			await.Until(t, "the link is gone", func() bool { return leader.mesh.Link(away.self) == nil })
-			if got := leader.repair.MayOutline(away.self); got != want {
-				t.Errorf("the voter may get an outline: %v, want %v", got, want)
-			}
-		})
-	}
 }
 
 // A backup finds the payload of a message that was moved after the backup began.

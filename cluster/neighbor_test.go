@@ -11,7 +11,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/spoolraft/spoolraft/cluster/internal/peer"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/internal/filler"
@@ -118,24 +117,6 @@ func TestWhichSendsBesideBulkWorkWakeAPollBeforeTheyAreApplied(t *testing.T) {
 			})
 		}
 	}
-}
-
-func TestAKeyedPollWaitsAtALeaderThatKnowsNoKeyedWait(t *testing.T) {
-	virtual(t, func(t *testing.T) {
-		c := newStalledImport(t)
-		c.settled()
-		link := c.nodes["b"].mesh.LeaderLink()
-		earlier := link.Process()
-		earlier.LastFrame = peer.FrameKeyedWait - 1
-		link.SetProcess(earlier)
-		woken := sleepingPoll(t, c.nodes["b"], "r")
-		waiting(t, fixed(c.nodes["a"]), "q", 1)
-		if c.nodes["a"].waits.CanWakeAhead(fsm.DefaultSpool, "q") {
-			t.Error("the leader got the key")
-		}
-		mustDo(t, c.nodes["a"], keyed("q", "job", "job"))
-		await.Until(t, "the poll is woken", woken.Load)
-	})
 }
 
 // stalledImport is a cluster whose leader, node "a", has an import's entry in flight that no follower has stored.

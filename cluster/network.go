@@ -1,30 +1,16 @@
 package cluster
 
 import (
-	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"net"
+
+	"github.com/spoolraft/spoolraft/cluster/internal/peer"
 )
 
-// Network and Credentials duplicate interfaces of package peer. They are not type aliases, because that
-// would change the released API of this package.
-
 // Network opens the peer port and connects to the ports of other nodes.
-type Network interface {
-	Listen(address string) (net.Listener, error)
-	Dial(ctx context.Context, address string) (net.Conn, error)
-}
+type Network = peer.Network
 
-// Credentials supply the certificates for mutual TLS between nodes. They are read at every
-// handshake, so they can be rotated while the node runs.
-type Credentials interface {
-	// Certificate returns a certificate that has this node's id as a DNS name, and is valid for both server
-	// and client authentication.
-	Certificate() *tls.Certificate
-	// Authorities returns the CAs that sign node certificates. The pool must contain no other CAs.
-	Authorities() *x509.CertPool
-}
+// Credentials supply the certificates for mutual TLS between nodes.
+type Credentials = peer.Credentials
 
 // loopbackAddress replaces the host of an address with 127.0.0.1.
 func loopbackAddress(address string) string {

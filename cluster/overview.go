@@ -87,37 +87,10 @@ func (n *Node) Overview(ctx context.Context) Overview {
 	ctx, cancel := context.WithTimeout(ctx, overviewTimeout)
 	defer cancel()
 	if a := n.askLeaderOnce(ctx, adminRequest{Op: adminOverview}); a.Overview != nil {
-		n.addProgress(ctx, a.Overview)
 		return *a.Overview
 	}
 	return n.ownView()
 }
-
-// addProgress adds this node's own observations to the overview of a leader whose release does not report
-// slow disks and broken links, or even [Member.Behind]. They matter most during an upgrade, when the operator
-// is about to stop the next node.
-func (n *Node) addProgress(ctx context.Context, o *Overview) {
-	l := n.mesh.LeaderLink()
-	if l == nil {
-		return
-	}
-	hasProgress := l.Process().LogVersion >= reportsProgress
-	if leader, _ := n.mesh.View(l.Peer); hasProgress && leader.Health.Measured() {
-		return
-	}
-	n.mesh.RefreshLagging(ctx)
-	if !hasProgress {
-		for i := range o.Members {
-			m := &o.Members[i]
-			seen := n.member(m.id())
-			m.Behind, m.BehindDetail = seen.Behind, seen.BehindDetail
-		}
-	}
-	n.judge(o, o.Healthy)
-}
-
-// reportsProgress is the log version of the first release whose overview has [Member.Behind].
-const reportsProgress fsm.Version = 28
 
 func (m *Member) id() member.ID { return member.IDOf(m.Name, m.Instance) }
 
@@ -171,6 +144,7 @@ func (n *Node) warnings() (texts []string) {
 	if ahead := n.logTimeAhead(); ahead > 0 {
 		texts = append(texts, n.aheadWarning(ahead))
 	}
+	texts = append(texts, n.versions.Warnings()...)
 	texts = append(texts, n.upgradeWarnings()...)
 	texts = append(texts, n.checker.Warnings()...)
 	texts = append(texts, n.repair.Warnings()...)

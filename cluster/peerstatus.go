@@ -24,13 +24,16 @@ func (n *Node) peerStatus() mesh.Status {
 		Resources: n.capacity.Resources(),
 		Settled:   !n.identity.Joining(), CopyStatus: n.checker.Status(),
 		Hashes: n.replica.RecentHashes(hashesPerPing),
-		Knows:  n.cfg.tuning.version, Noted: n.versions.LogVersion(), Adopted: n.Rules(), LastFrame: peer.LastFrameType,
+		Knows:  n.cfg.tuning.version, Floor: n.cfg.tuning.minVersion, Noted: n.versions.LogVersion(), Adopted: n.Rules(), LastFrame: peer.LastFrameType,
 		Version: n.cfg.Version, API: n.cfg.API, Gossip: n.cfg.Gossip.Listen,
 		LogTimeMs: n.logTime.TrustedMs(), Obstacle: n.ownObstacle(), Note: n.cfg.note(), ManualUpgrade: n.cfg.ManualUpgrade,
 	}
 	if r := n.raft.Instance(); r != nil {
 		v.Commit, v.Last = r.CommitIndex(), r.LastIndex()
 		v.Health = n.healthReport()
+	}
+	if n.versions.BelowFloor() {
+		v.Applied = 0 // The node gets no entries, so even the members of an idle cluster must count it as behind.
 	}
 	v.PayloadStatus = n.repair.Status() // Read this after v.Applied, so that the payload status is at least as new as that index.
 	index, hash := n.replica.Hash()
@@ -43,7 +46,9 @@ func (s *server) ping(f peer.Frame) error {
 	if err := json.Unmarshal(f.Payload, &v); err != nil {
 		return err
 	}
-	s.knows.Store(uint32(v.Knows))
+	if v.Knows < s.n.cfg.tuning.minVersion && !v.Probe {
+		return mesh.ErrTooOld
+	}
 	pong := func(verdict stalecopy.Verdict, removed bool) {
 		mine := s.n.peerStatus()
 		mine.Removed = removed
@@ -166,6 +171,8 @@ func (n *Node) ownObstacle() mesh.Obstacle {
 		return mesh.Obstacle{}
 	}
 	switch snapshot, write := n.transport.SnapshotState(), n.store.Log.WriteFailure(); {
+	case n.versions.BelowFloor():
+		return mesh.Obstacle{Reason: mesh.ReasonNotReceived, Detail: "its release takes no entries until you run spoolraft cluster finish-upgrade, or restart all nodes with that release"}
 	case n.leader.DiskStalled():
 		return mesh.Obstacle{Reason: mesh.ReasonDiskStalled, Detail: "its disk does not respond"}
 	case snapshot.Err != nil:

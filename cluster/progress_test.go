@@ -11,14 +11,12 @@ import (
 
 // TestAStuckFollowerIsKnownAtOnce checks that a stuck follower is reported right after the other nodes
 // restart. A node normally detects such a follower by comparing it with the leader's applied index of a
-// few seconds ago, but a restarted node has no such sample yet. The test also checks that a healthy
-// follower adds the stuck one to the overview if the leader runs an earlier release that does not report
-// it.
+// few seconds ago, but a restarted node has no such sample yet.
 func TestAStuckFollowerIsKnownAtOnce(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		log := new(refusingLog)
 		c := newCluster(t, 3, func(name string, cfg *Config) {
-			if cfg.tuning.version = reportsProgress - 1; name == "c" {
+			if name == "c" {
 				cfg.tuning.WrapLog = func(s storage.LogStore) storage.LogStore {
 					log.LogStore = s
 					return log
@@ -45,13 +43,8 @@ func TestAStuckFollowerIsKnownAtOnce(t *testing.T) {
 				t.Errorf("without samples, entry %d is due at %s, which c has applied", due, name(n))
 			}
 		}
-		await.Until(t, "the follower completes an old leader's overview", func() bool {
-			o := leader.ownView()
-			for i := range o.Members {
-				o.Members[i].Behind, o.Members[i].BehindDetail = "", ""
-			}
-			leader.judge(&o, true)
-			follower.addProgress(t.Context(), &o)
+		await.Until(t, "the status names the cause", func() bool {
+			o := follower.Overview(t.Context())
 			return o.Well == 2 && o.MayFail == 0 && o.Members[2].BehindDetail == "it cannot write to its log: "+syscall.ENOSPC.Error()
 		})
 	})

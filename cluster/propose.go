@@ -6,6 +6,7 @@ import (
 
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/spoolraft/spoolraft/cluster/internal/peer"
 	"github.com/spoolraft/spoolraft/cluster/internal/propose"
 	"github.com/spoolraft/spoolraft/cluster/internal/publish"
 	"github.com/spoolraft/spoolraft/fsm"
@@ -81,9 +82,7 @@ func (n *Node) Rejection(ctx context.Context, index uint64, c fsm.Command) fsm.R
 // offer makes one attempt to submit commands. It passes them to the batcher if this node leads, and to the
 // forwarder otherwise. It may reorder items. Only the first command is traced.
 func (n *Node) offer(ctx context.Context, items []*propose.Item) {
-	switch leader, stranded := n.raft.LeaderID(), n.repair.StrandedError(); {
-	case stranded != nil:
-		propose.RefuseAll(items, stranded)
+	switch leader := n.raft.LeaderID(); {
 	case n.raft.Serving():
 		items[0].Trace(ctx, n.cfg.Tracer, "propose", trace.SpanKindInternal)
 		n.admission.Accept(items...)
@@ -97,6 +96,16 @@ func (n *Node) offer(ctx context.Context, items []*propose.Item) {
 			n.forwarder.Submit(items...)
 		}
 	}
+}
+
+// leaderLink returns the link on which to forward a request, or nil. A leader of the previous release may still be
+// below the floor, because it adopts a version only when every member is up.
+func (n *Node) leaderLink() *peer.Link {
+	l := n.mesh.LeaderLink()
+	if n.versions.Adopted() < n.versions.Floor() {
+		return nil
+	}
+	return l
 }
 
 // withDeadline adds the default timeout to a context that has no deadline.
@@ -115,6 +124,9 @@ func withDefaultTimeout(ctx context.Context, timeout time.Duration) (context.Con
 // fsm.ErrNoLeader although this node knows a leader, explain adds why that leader could not serve the
 // request.
 func (n *Node) explain(err error) error {
+	if why := n.versions.Waiting(); why != nil {
+		return why
+	}
 	leader := n.raft.LeaderID()
 	if err != fsm.ErrNoLeader || leader == "" {
 		return err

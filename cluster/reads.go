@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -62,7 +61,7 @@ func (n *Node) readAtLeader(ctx context.Context, q fsm.Query) (fsm.Answer, error
 		case err != fsm.ErrNoLeader && errors.Is(err, fsm.ErrNotApplied):
 			return a, err
 		default:
-			return a, cmp.Or(n.repair.StrandedError(), n.explain(fsm.ErrNoLeader))
+			return a, n.explain(fsm.ErrNoLeader)
 		}
 		if !again.Wait(ctx, changed) {
 			return a, propose.Cancelled(ctx)
@@ -79,7 +78,7 @@ func (n *Node) ReadStale(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
 		return fsm.Answer{}, fsm.ErrClosed
 	}
 	defer n.life.Requests().Exit()
-	if _, ok := n.Sealer(); !ok {
+	if n.Rules() < n.versions.Floor() {
 		return fsm.Answer{}, fsm.ErrNoState
 	}
 	return n.readLocal(ctx, q)
@@ -92,15 +91,9 @@ func (n *Node) readOnce(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
 		}
 		return n.readLocal(ctx, q)
 	}
-	l := n.mesh.LeaderLink()
+	l := n.leaderLink()
 	if l == nil {
 		return fsm.Answer{}, fsm.ErrNoLeader
-	}
-	if !mesh.SupportsVersion(l, fsm.Permits) {
-		q.Permit = fsm.Permit{}
-	}
-	if !mesh.SupportsVersion(l, fsm.PageBytes) {
-		q.MaxBytes = 0 // The caller also accepts a whole page.
 	}
 	behind := &fsm.BehindError{Nodes: []string{l.Peer.Node()}}
 	if !mesh.SupportsVersion(l, q.Needs()) {
@@ -128,20 +121,12 @@ func (n *Node) readOnce(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
 	})
 	select {
 	case r := <-ch:
-		if r.err == nil && q.Kind == fsm.QueryQueues && lacksStats(&r.a) {
-			q.Kind = fsm.QueryStats
-			return n.readOnce(ctx, q)
-		}
 		return r.a, r.err
 	case <-ctx.Done():
 		l.Abandon(id)
 		return fsm.Answer{}, propose.Cancelled(ctx)
 	}
 }
-
-// lacksStats reports whether a queue listing has no statistics. That happens if the leader runs an older
-// release, which includes statistics only for [fsm.QueryStats].
-func lacksStats(a *fsm.Answer) bool { return len(a.Queues) > 0 && a.Queues[0].Stats.SampledAtMs == 0 }
 
 // maxScans limits the searches that scan a spool. They can take seconds, so they have slots of their own, and
 // hold up neither statistics nor other searches.

@@ -60,9 +60,6 @@ func (n *Node) ExpectsMessage(spool, queue string) bool {
 // Probe asks the leader about a receive without leasing anything. If the receive would fail or find nothing,
 // final is true, and the other results are those of the receive. Otherwise the caller must still run it.
 func (n *Node) Probe(ctx context.Context, receive fsm.Command) (r fsm.Result, final bool, err error) {
-	if n.Rules() < fsm.Probes {
-		return fsm.Result{}, false, nil
-	}
 	receive.Op, receive.Count = fsm.OpReceiveMany, 0
 	if r, err = n.Do(ctx, &receive); errors.Is(err, fsm.ErrUnknown) {
 		err = errNotProbed
@@ -142,9 +139,6 @@ func (n *Node) registerWait(poll longPoll, wake func()) (forget func()) {
 		w := n.waits.AddKeyed(poll.spool, poll.queue, poll.key, func(bool) { wake() })
 		return func() { n.waits.End(w) }
 	case leader != nil:
-		if !leader.Supports(peer.FrameKeyedWait) {
-			poll.key = fsm.Fingerprint{}
-		}
 		typ, payload := poll.encode()
 		id := leader.Request(typ, payload, func(peer.Frame, error) bool { wake(); return true })
 		return func() { leader.Cancel(id) }

@@ -28,8 +28,7 @@ type server struct {
 
 	waits     map[uint64]*waits.Waiter // by request id; only the goroutine that reads the link uses it
 	proposals *propose.Receiver
-	open      atomic.Int64  // admin requests that have no response yet
-	knows     atomic.Uint32 // the highest log version that the peer supports, according to its pings on this link
+	open      atomic.Int64 // admin requests that have no response yet
 }
 
 // serveLink handles a peer's requests in the background until its link ends.
@@ -40,7 +39,7 @@ func (n *Node) serveLink(session *peer.Session) {
 		session.Respond(id, typ, payload)
 	}
 	s.proposals = propose.NewReceiver(propose.ReceiverConfig{
-		Tracer: n.cfg.Tracer, Respond: respond, PeerVersion: func() fsm.Version { return fsm.Version(s.knows.Load()) },
+		Tracer: n.cfg.Tracer, Respond: respond,
 		Received: n.metrics.received, Accept: n.admission.Accept, Complete: n.repair.Complete,
 	})
 	n.servers.add(s)
@@ -108,7 +107,7 @@ func (s *server) handle(f peer.Frame) error {
 	case peer.FrameAdmin:
 		return s.administer(f)
 	case peer.FrameFetch:
-		return s.n.repair.Serve(s.Peer, f.Payload, func(copies []byte) { s.Respond(f.ID, peer.FramePayloads, copies) })
+		return s.n.repair.Serve(f.Payload, func(copies []byte) { s.Respond(f.ID, peer.FramePayloads, copies) })
 	default:
 		return peer.ErrBadFrame
 	}
@@ -224,8 +223,7 @@ func readRequest(data []byte, to any) (known bool, err error) {
 // needs a newer version than this node runs.
 const answerLater = 1
 
-// answerUnread is the response to a query for a message's payload if no reachable node has a good copy. A
-// peer that runs an earlier version treats this response as malformed, and repeats the query.
+// answerUnread is the response to a query for a message's payload if no reachable node has a good copy.
 const answerUnread = 2
 
 var errLaterRequest = errors.New("the leader does not know the request")

@@ -115,17 +115,14 @@ func TestAnIdleNodeFreesThePayloadsOfDeletedSubscribers(t *testing.T) {
 // The log has one command for all copies of a publish, but the disk must have room for a snapshot of each.
 func TestTheExpectedSnapshotCoversAFanOut(t *testing.T) {
 	virtual(t, func(t *testing.T) {
-		for _, version := range []fsm.Version{fsm.Topics, fsm.SharedPayloads} {
-			c := newCluster(t, 1, func(_ string, cfg *Config) { cfg.tuning.version = version })
-			n := c.leader()
-			subscribeQueues(t, n, 50)
-			publishBacklog(t, n, 0, 100)
-			n.snapshots.Measure()
-			expected := int(n.disk.NextSnapshotBytes())
-			if data, _ := backedUp(t, n, nil); expected < len(data) || expected > 3*len(data) {
-				t.Errorf("version %d: a snapshot has %d bytes, but %d are expected", version, len(data), expected)
-			}
-			c.stopAll()
+		c := newCluster(t, 1, nil)
+		n := c.leader()
+		subscribeQueues(t, n, 50)
+		publishBacklog(t, n, 0, 100)
+		n.snapshots.Measure()
+		expected := int(n.disk.NextSnapshotBytes())
+		if data, _ := backedUp(t, n, nil); expected < len(data) || expected > 3*len(data) {
+			t.Errorf("a snapshot has %d bytes, but %d are expected", len(data), expected)
 		}
 	})
 }

@@ -11,9 +11,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/cluster/discovery"
-	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
 	"github.com/spoolraft/spoolraft/cluster/internal/snapshotter"
-	"github.com/spoolraft/spoolraft/cluster/internal/stalecopy"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/internal/filler"
@@ -396,31 +394,6 @@ func TestReinstate(t *testing.T) {
 		ready(t, b)
 		c.stop("a")
 		mustDo(t, b, keyed("q", "k", ""))
-	})
-}
-
-// TestRolledBackNodeKeepsItsNewAddress simulates node b returning at a new address after a rollback to the
-// first release of spoolraft. That release's pings do not include the start number, by which peers tell a
-// node's newer process from an older one. After such a ping, node a must keep b's new address instead of
-// going back to the old one.
-func TestRolledBackNodeKeepsItsNewAddress(t *testing.T) {
-	virtual(t, func(t *testing.T) {
-		c := newCluster(t, 3, nil)
-		a, b := c.nodes["a"], c.nodes["b"]
-		knows(t, a, b)
-		c.stop("b")
-		c.stop("c")
-		c.net.Cut("a", "b")
-		moved := b.announcement()
-		moved.Started++
-		moved.Address = c.addressOf("a") // Any other address will do, and this one is never dialed.
-		a.discovery.Heard(moved)
-		if verdict := a.checker.CheckCaller(b.self, &mesh.Status{}); verdict != stalecopy.Accept {
-			t.Fatalf("verdict %d", verdict)
-		}
-		if at, _ := a.discovery.Address("b", b.self.Instance()); at != moved.Address {
-			t.Errorf("the address is %s, want %s", at, moved.Address)
-		}
 	})
 }
 

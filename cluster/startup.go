@@ -37,7 +37,7 @@ func (n *Node) open() error {
 	}
 	n.transport = peer.NewTransport(peer.TransportConfig{
 		Self: raft.ServerAddress(n.self), Dialer: n.dialer, Acceptor: n.acceptor, Timeout: n.cfg.tuning.rpcTimeout, Logger: raftview.Logger(n.log).Named("transport"), Stop: n.life.Tasks().Stopping(),
-		Raft: &n.instance, Locate: n.checker.RaftAddress, Snapshot: n.appliedSnapshot, NeedsSnapshot: n.needsSnapshot, AcceptsSnapshot: n.checker.AcceptsSnapshot, MayOutline: n.repair.MayOutline,
+		Raft: &n.instance, Locate: n.raftAddress, Snapshot: n.appliedSnapshot, NeedsSnapshot: n.needsSnapshot, AcceptsSnapshot: n.checker.AcceptsSnapshot,
 		AwaitFsync: n.store.Log.Late.Settled, FsyncedUpTo: n.store.Log.Late.Limit,
 		Log: n.store.Cache, AcceptsPipeline: n.acceptsPipeline,
 		Grace: n.mesh.Grace, Voting: n.store.Stable.Voting, ExtendElections: n.raft.ExtendElections,

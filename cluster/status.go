@@ -75,6 +75,7 @@ var (
 	errUnusable   = errors.New("this node leads, but no quorum can use it: run spoolraft cluster status for the cause")
 	errBehind     = errors.New("this node is still catching up with the leader")
 	errReplaying  = errors.New("the leader has just started, and has not applied its log yet")
+	errNotAdopted = errors.New("the leader has not finished the previous upgrade: start every member, or restart the leader with this node's release")
 	errNoVote     = errors.New("this node is not a voter yet: it is promoted once it has kept up with the leader for a moment")
 	errNoSecret   = errors.New("this node has not received the cluster's state yet")
 	errStarting   = errors.New("this node is starting")
@@ -97,6 +98,9 @@ func (n *Node) Ready() error {
 		return why
 	case n.raft.Instance() == nil:
 		return errStarting
+	}
+	if why := n.versions.Waiting(); why != nil {
+		return why
 	}
 	if dispute, ok := errors.AsType[*logtime.Dispute](n.clock.Check()); ok {
 		return dispute
@@ -130,6 +134,9 @@ func (n *Node) Ready() error {
 	restarted := n.store.LastIndexAtOpen() > 0
 	if restarted && v.Applied == 0 { // The cluster has old entries, so this report does not say how far to catch up.
 		return errReplaying
+	}
+	if n.versions.Adopted() < n.versions.Floor() {
+		return errNotAdopted
 	}
 	n.catchUpTo.CompareAndSwap(nil, new(v.Applied))
 	due := max(n.dueIndex(time.Now()), *n.catchUpTo.Load())

@@ -22,7 +22,10 @@ type heldCluster struct {
 
 func newHeldCluster(t *testing.T, version fsm.Version) *heldCluster {
 	c := &heldCluster{version: version}
-	c.testCluster = newCluster(t, 3, func(name string, cfg *Config) { cfg.tuning.version, cfg.ManualUpgrade = c.version, name == "c" })
+	c.testCluster = newCluster(t, 3, func(name string, cfg *Config) {
+		cfg.tuning.version, cfg.tuning.minVersion = c.version, version
+		cfg.ManualUpgrade = name == "c"
+	})
 	c.wantVersion(t, version)
 	return c
 }

@@ -4,14 +4,11 @@ import (
 	"encoding/json"
 	"errors"
 	"math"
-	"math/rand"
 	"os"
 	"path/filepath"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
-	"testing/quick"
 	"time"
 
 	"github.com/spoolraft/spoolraft/cluster/internal/peer"
@@ -20,71 +17,28 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// One of three nodes runs the first release and is then upgraded. Afterwards, another node that runs the
-// first release asks to join.
-func TestNoCommandEntersTheLogThatAMemberMayNotKnow(t *testing.T) {
+// previous stands for the log version before the latest, and is the floor of the clusters in this file.
+const previous = fsm.LastVersion - 1
+
+// upgrading returns the configuration of a cluster whose old nodes support only the previous log version.
+func upgrading(old func(name string) bool) func(string, *Config) {
+	return func(name string, cfg *Config) {
+		if cfg.tuning.minVersion = previous; old(name) {
+			cfg.tuning.version = previous
+		}
+	}
+}
+
+// latestCommand returns a command that needs the latest log version.
+func latestCommand() *fsm.Command {
+	return &fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.ChannelDocument, Name: "x", Payload: "{}", Since: fsm.LastVersion}
+}
+
+func TestANodeThatCannotReadTheLogDoesNotJoin(t *testing.T) {
 	virtual(t, func(t *testing.T) {
-		old := map[string]bool{"c": true, "d": true}
-		c := newCluster(t, 3, func(name string, cfg *Config) {
-			cfg.tuning.version = fsm.BaseVersion // If the nodes supported a later log version, the cluster would switch to it during the test.
-			if old[name] {
-				cfg.tuning.version = 0 // The first release reports no version.
-			}
-		})
-		create := func(spool string) error {
-			_, err := c.nodes["a"].Do(within(t), &fsm.Command{Op: fsm.OpCreateSpool, Spool: spool})
-			return err
-		}
-		makeQueue(t, c.nodes["a"], "q")
-		var behind *fsm.BehindError
-		if err := create("s"); !errors.As(err, &behind) || !slices.Equal(behind.Nodes, []string{"c"}) {
-			t.Fatalf("with a node that does not know the command: %v", err)
-		}
-		await.Until(t, "a query is refused that the leader does not know", func() bool {
-			_, _ = c.nodes["a"].Transfer(within(t), "c") // The node may be the leader already.
-			_, err := c.nodes["a"].Read(within(t), fsm.Query{Kind: fsm.QuerySpools, Limit: 1})
-			return errors.As(err, &behind) && slices.Equal(behind.Nodes, []string{"c"})
-		})
-		c.stop("c")
-		c.leader()
-		if err := create("s"); !errors.As(err, &behind) || !slices.Equal(behind.Nodes, []string{"c"}) {
-			t.Fatalf("with that node down: %v", err)
-		}
-		old["c"] = false
-		c.start("c")
-		await.Until(t, "all have told that they know the command", func() bool {
-			return len(c.nodes["a"].versions.Behind(fsm.Version(fsm.OpCreateSpool))) == 0 && len(c.nodes["b"].versions.Behind(fsm.Version(fsm.OpCreateSpool))) == 0
-		})
-		c.stop("c")
-		if err := create("s"); err != nil {
-			t.Errorf("with a node down that knows the command: %v", err)
-		}
-
-		// If an earlier release now starts on c's directory, that node receives no entries and cannot become the
-		// leader.
-		old["c"] = true
-		earlier, a := c.start("c"), c.nodes["a"]
-		for _, pair := range [][2]*Node{{a, earlier}, {earlier, a}} {
-			await.Until(t, name(pair[1])+" refuses a connection for the log", func() bool {
-				conn, err := pair[0].dialer.Dial(pair[0].ClusterID(), peer.KindRaft, pair[1].self, testTimeout)
-				if err == nil {
-					conn.Close()
-					t.Fatalf("%s let %s in, and one of them cannot read the log", name(pair[1]), name(pair[0]))
-				}
-				return strings.Contains(err.Error(), peer.WrongVersion.Err().Error())
-			})
-		}
-		c.stop("c")
-		old["c"] = false
-		c.start("c")
-		c.settled()
-		id, err := storage.LoadIdentity(filepath.Join(c.dir, "c"), "c")
-		if err != nil || id.Format != storage.LastFormat || id.LogVersion != fsm.Version(fsm.OpCreateSpool) {
-			t.Errorf("the directory says %+v, %v", id, err)
-		}
-
+		c := newCluster(t, 3, upgrading(func(name string) bool { return name == "d" }))
 		d := c.add("d")
-		await.Until(t, "the node of the first version is told why it is not taken in", func() bool {
+		await.Until(t, "the node says why it is not added", func() bool {
 			why := d.Ready()
 			return why != nil && strings.Contains(why.Error(), "cannot read the cluster's log")
 		})
@@ -92,21 +46,17 @@ func TestNoCommandEntersTheLogThatAMemberMayNotKnow(t *testing.T) {
 }
 
 // A node must reject a command at once if an older member does not support it, instead of retrying until
-// the member is upgraded. A consumer first tries a request with a new option, and repeats it without the
-// option after a rejection. If the node retried instead, the consumer's leases would expire while it
-// waited. With this test's settings, the retries would last an hour.
+// the member is upgraded. With this test's settings, the retries would last an hour.
 func TestAnOlderMemberIsReportedAtOnce(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(name string, cfg *Config) {
 			cfg.tuning.leaderWait = time.Hour
-			if name == "c" {
-				cfg.tuning.version = fsm.DeliveryOptions - 1
-			}
+			upgrading(func(name string) bool { return name == "c" })(name, cfg)
 		})
 		wantBehind := func(when string) {
 			t.Helper()
 			for _, n := range c.others("c") {
-				_, err := n.Do(within(t), &fsm.Command{Op: fsm.OpReceive, Spool: fsm.DefaultSpool, Queue: "q", HasLease: true, LeaseSeconds: 1})
+				_, err := n.Do(within(t), latestCommand())
 				if behind, ok := errors.AsType[*fsm.BehindError](err); !ok || !slices.Contains(behind.Nodes, "c") {
 					t.Fatalf("%s, at %s: %v", when, name(n), err)
 				}
@@ -120,16 +70,11 @@ func TestAnOlderMemberIsReportedAtOnce(t *testing.T) {
 }
 
 // The last old node of a cluster is upgraded. The cluster adopts (switches to) the new log version once
-// every node has recorded that version in its data directory. The cluster keeps its existing default
-// settings.
+// every node has recorded that version in its data directory.
 func TestAdoption(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		old := true
-		c := newCluster(t, 3, func(name string, cfg *Config) {
-			if old && name == "c" {
-				cfg.tuning.version = fsm.BaseVersion
-			}
-		})
+		c := newCluster(t, 3, upgrading(func(name string) bool { return old && name == "c" }))
 		noted := func(name string) fsm.Version {
 			id, err := storage.LoadIdentity(filepath.Join(c.dir, name), name)
 			if err != nil {
@@ -137,9 +82,8 @@ func TestAdoption(t *testing.T) {
 			}
 			return id.LogVersion
 		}
-		long := fsm.Patch{Set: fsm.FieldLeaseTimeout, To: fsm.Settings{LeaseTimeoutSeconds: 43_201}}
 		create := func(n *Node) error {
-			_, err := n.Do(within(t), &fsm.Command{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: "long", Patch: long})
+			_, err := n.Do(within(t), latestCommand())
 			return err
 		}
 		wantBehind := func(when string) {
@@ -151,10 +95,9 @@ func TestAdoption(t *testing.T) {
 				}
 			}
 		}
-		wantBehind("with a node that refuses the setting")
+		wantBehind("with a node that refuses the command")
 		var behind *fsm.BehindError
-		command := fsm.Command{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: "long", Patch: long}
-		if _, err := c.leader().batcher.Apply(command); !errors.As(err, &behind) {
+		if _, err := c.leader().batcher.Apply(*latestCommand()); !errors.As(err, &behind) {
 			t.Errorf("a leader that proposes it by itself: %v", err)
 		}
 		c.stop("c")
@@ -179,7 +122,7 @@ func TestAdoption(t *testing.T) {
 				return now.At.After(before.At)
 			})
 		}
-		if v := c.nodes["a"].Rules(); v != 0 {
+		if v := c.nodes["a"].Rules(); v != previous {
 			t.Errorf("version %d was adopted while an earlier program could start on the log of c", v)
 		}
 		if err := os.Remove(obstacle); err != nil {
@@ -194,12 +137,10 @@ func TestAdoption(t *testing.T) {
 		if err := create(c.nodes["c"]); err != nil {
 			t.Errorf("with all upgraded: %v", err)
 		}
-		made := mustDo(t, c.nodes["b"], fsm.Command{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: "plain"})
-		if made.Queue.Settings != fsm.DefaultSettings() {
-			t.Errorf("the defaults have changed: %+v", made.Queue.Settings)
-		}
 		c.stop("c")
-		mustDo(t, c.nodes["a"], fsm.Command{Op: fsm.OpUpdateQueue, Spool: fsm.DefaultSpool, Queue: "plain", Patch: long})
+		if err := create(c.nodes["a"]); err != nil {
+			t.Errorf("with a member down: %v", err)
+		}
 	})
 }
 
@@ -235,21 +176,24 @@ func TestALinkSupportsOnlyWhatItsPeerReported(t *testing.T) {
 // because only other members can know which version the log needs.
 func TestANonMemberCannotPreventRollback(t *testing.T) {
 	virtual(t, func(t *testing.T) {
-		c := newCluster(t, 1, func(_ string, cfg *Config) { cfg.tuning.version = fsm.BaseVersion })
-		a := c.nodes["a"]
+		c := newCluster(t, 1, upgrading(func(string) bool { return true }))
+		c.stop("a")
+		c.change = func(_ string, cfg *Config) { cfg.tuning.minVersion, cfg.ManualUpgrade = previous, true }
+		c.start("a")
+		a := c.leader()
 		conn, err := a.cfg.Network.Dial(within(t), a.peerAddress())
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		p := peer.Preamble{Version: uint8(fsm.BaseVersion), Kind: peer.KindRaft, Cluster: a.ClusterID(), From: "x/0123456789abcdef", To: a.self, Address: "x:7000", Started: 1}
+		p := peer.Preamble{Version: uint8(fsm.LastVersion), Kind: peer.KindRaft, Cluster: a.ClusterID(), From: "x/0123456789abcdef", To: a.self, Address: "x:7000", Started: 1}
 		if _, err := conn.Write(p.Bytes()); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := conn.Read(make([]byte, 1)); err != nil {
 			t.Fatal(err)
 		}
-		if id, err := storage.LoadIdentity(filepath.Join(c.dir, "a"), "a"); err != nil || id.Format != storage.FirstFormat || id.LogVersion != 0 {
+		if id, err := storage.LoadIdentity(filepath.Join(c.dir, "a"), "a"); err != nil || id.LogVersion != previous {
 			t.Errorf("the directory says %+v, %v", id, err)
 		}
 	})
@@ -261,11 +205,7 @@ func TestANonMemberCannotPreventRollback(t *testing.T) {
 func TestAMemberThatCantReadTheLog(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		old := false
-		c := newCluster(t, 3, func(name string, cfg *Config) {
-			if old && name == "c" {
-				cfg.tuning.version = fsm.BaseVersion
-			}
-		})
+		c := newCluster(t, 3, upgrading(func(name string) bool { return old && name == "c" }))
 		c.settled()
 		c.stop("c")
 		dir := filepath.Join(c.dir, "c")
@@ -273,11 +213,21 @@ func TestAMemberThatCantReadTheLog(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		id.Format, id.LogVersion, old = storage.FirstFormat, 0, true
+		id.LogVersion, old = previous, true
 		if err := id.Save(dir); err != nil {
 			t.Fatal(err)
 		}
-		c.start("c")
+		earlier, a := c.start("c"), c.nodes["a"]
+		for _, pair := range [][2]*Node{{a, earlier}, {earlier, a}} {
+			await.Until(t, name(pair[1])+" refuses a connection for the log", func() bool {
+				conn, err := pair[0].dialer.Dial(pair[0].ClusterID(), peer.KindRaft, pair[1].self, testTimeout)
+				if err == nil {
+					conn.Close()
+					t.Fatalf("%s let %s in, and one of them cannot read the log", name(pair[1]), name(pair[0]))
+				}
+				return strings.Contains(err.Error(), peer.WrongVersion.Err().Error())
+			})
+		}
 		await.Until(t, "it is named", func() bool {
 			o := c.nodes["a"].Overview(t.Context())
 			return o.Well == 2 && o.MayFail == 0 && slices.ContainsFunc(o.Members, func(m Member) bool { return m.Name == "c" && m.Reachable && m.Outdated })
@@ -324,30 +274,6 @@ func TestRequestsOfALaterVersion(t *testing.T) {
 			}
 		}
 	})
-}
-
-// Every administrative request and request field that was added after the first release must declare the
-// version that it needs, so that it is not sent to an older node. That node would silently ignore an
-// unknown field.
-func TestEachRequestNeedsItsVersion(t *testing.T) {
-	released := []adminOp{adminOverview, adminFind, adminRemove, adminTransfer}
-	for op, v := range adminOps {
-		if slices.Contains(released, op) != (v == 0) || v > fsm.LastVersion {
-			t.Errorf("the request %s needs version %d", op, v)
-		}
-	}
-	known := []string{"Op", "Node", "IDs", "From", "To"}
-	for i := range reflect.TypeFor[adminRequest]().NumField() {
-		r := adminRequest{Op: adminFind}
-		field, name := reflect.ValueOf(&r).Elem().Field(i), reflect.TypeFor[adminRequest]().Field(i).Name
-		for some := rand.New(rand.NewSource(1)); field.IsZero(); {
-			value, _ := quick.Value(field.Type(), some)
-			field.Set(value)
-		}
-		if !slices.Contains(known, name) && r.needs() <= fsm.BaseVersion {
-			t.Errorf("the release does not know %s, and adminRequest.needs does not tell its version", name)
-		}
-	}
 }
 
 // A log written by a later version must not be reported as damaged.

@@ -33,6 +33,7 @@ func TestGoldenJSON(t *testing.T) {
 	pin("query", fsm.Query{})
 	pin("query response", fsm.Answer{})
 	pin("traces", propose.Traces{})
+	lines = append(lines, goldenfile.JSONFields("status", retiredStatus{})[1:]...)
 	goldenfile.Check(t, "testdata/json.golden", append(lines, jsonValues(t)...))
 
 	for typ := peer.FramePropose; typ <= peer.LastFrameType; typ++ {
@@ -61,8 +62,16 @@ func jsonValues(t *testing.T) (lines []goldenfile.Line) {
 	pin("admin verdicts", adminDone, adminElsewhere, adminRefused, adminUnknown, adminLater)
 	pin("refusal reasons", RefusedNotFound, RefusedNotAVoter, RefusedUnreachable, RefusedBehind, RefusedNoMajority, RefusedLastVoter, RefusedNoSuccessor)
 	pin("lapses", mesh.LapseNone, mesh.LapseOlder, mesh.LapseTwin)
-	pin("standings", stalecopy.Unreported, stalecopy.Provisional, stalecopy.Established)
+	pin("standings", 0, stalecopy.Provisional, stalecopy.Established)
 	pin("envelope", envelope)
 	pin("trace context", fsm.ParseTraceContext("00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"))
 	return lines
+}
+
+// retiredStatus has the fields that no node sends any more. Their names must not get another meaning.
+type retiredStatus struct {
+	Stranded *struct {
+		Name        string
+		StopsWrites bool `json:",omitempty"`
+	} `json:",omitempty"`
 }

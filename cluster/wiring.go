@@ -65,7 +65,7 @@ func (n *Node) wirePeers() {
 	n.mesh = mesh.New(mesh.Config{
 		Raft: n.raft, Identity: n.identity, Dialer: n.dialer, Discovery: n.discovery, Tasks: n.life.Tasks(), Log: n.log,
 		DataDir: n.cfg.DataDir, Restarted: n.store.HasState(), BaseIndex: n.store.LastIndexAtOpen(),
-		PingInterval: t.pingInterval, PeerTimeout: t.peerTimeout, GoneAfter: t.goneAfter,
+		Floor: t.minVersion, PingInterval: t.pingInterval, PeerTimeout: t.peerTimeout, GoneAfter: t.goneAfter,
 		WallClock: n.cfg.Clock, Applied: n.replica.AppliedIndex, Status: n.peerStatus, OnStatus: n.onPeerStatus,
 		CloseStalled: func(id member.ID, after time.Duration) { n.transport.CloseStalled(id, after) },
 		KeepPools:    func(members []member.ID) { n.transport.KeepPools(members) },
@@ -83,7 +83,7 @@ func (n *Node) wireLimits() {
 		PingInterval: t.pingInterval, PeerTimeout: t.peerTimeout, AppliedMs: n.replica.LogTimeMs,
 	})
 	n.versions = versions.New(versions.Config{
-		Supported: t.version, Manual: n.cfg.ManualUpgrade, Raft: n.raft, Identity: n.identity, Mesh: n.mesh, Tasks: n.life.Tasks(),
+		Supported: t.version, Floor: t.minVersion, Manual: n.cfg.ManualUpgrade, Raft: n.raft, Identity: n.identity, Mesh: n.mesh, Tasks: n.life.Tasks(),
 		Interval: t.pingInterval, Log: n.log, Applied: n.replica.Rules,
 		Propose: func(cmds ...fsm.Command) (*replica.Applied, error) { return n.batcher.Apply(cmds...) },
 	})
@@ -108,21 +108,19 @@ func (n *Node) wireRequests() {
 	batching := propose.BatcherConfig{
 		Memory: n.cfg.Memory, Noticed: n.noticed, Raft: n.raft.Instance, CommitIndex: n.raft.CommitIndex, NowMs: n.replica.NowMs,
 		CheckClock: n.clock.Check, CheckVersion: n.versions.Check, Observe: n.metrics.committed,
-		CheckDisk:  func() error { return n.leader.CheckDiskSpace() },
-		MayOverlap: func() bool { return n.Rules() >= fsm.OverlappingEntries },
-		RoundTrip:  func() time.Duration { return n.transport.RoundTrip() },
+		CheckDisk: func() error { return n.leader.CheckDiskSpace() },
+		RoundTrip: func() time.Duration { return n.transport.RoundTrip() },
 	}
 	if t.adjustBatcher != nil {
 		t.adjustBatcher(&batching)
 	}
 	n.batcher = propose.NewBatcher(batching)
-	n.forwarder = propose.NewForwarder(n.mesh.LeaderLink, n.metrics.forwarded)
+	n.forwarder = propose.NewForwarder(n.leaderLink, n.metrics.forwarded)
 	n.confirmer = propose.NewConfirmer(propose.ConfirmerConfig{
 		Leadership: n.raft.CurrentLeadership, Voters: n.raft.PeerVoters, Link: n.mesh.Link, Noticed: n.noticed, Timeout: t.confirmTimeout,
 	})
 	n.dispatcher = propose.NewDispatcher(propose.DispatcherConfig{
 		Raft: n.raft, Requests: n.life.Requests(), LeaderWait: t.leaderWait, Offer: n.offer, Explain: n.explain,
-		Rules:     n.replica.Rules,
 		CopyBytes: func(c *fsm.Command) int { return n.admission.CopyBytes(c) },
 	})
 	n.waits = waits.New(n.replica.Receivable, t.turnTimeout)
@@ -157,7 +155,7 @@ func (n *Node) wireBackground() {
 		Payloads: n.payloadsOf, ClockOff: func(id member.ID) bool { return n.clock.FarOff(id) != 0 },
 	})
 	n.joiner = membership.NewJoiner(membership.JoinerConfig{
-		Identity: n.identity, Raft: n.raft, Discovery: n.discovery, Dialer: n.dialer, Life: n.life, Log: n.log,
+		Identity: n.identity, Raft: n.raft, Discovery: n.discovery, Dialer: n.dialer, Life: n.life, Log: n.log, Floor: t.minVersion,
 		Announcement: n.announcement, Requested: n.store.BootstrapRequested, StartRaft: n.run,
 	})
 	n.history = &historian{memory: history.New(), replica: n.replica, raft: n.raft, mesh: n.mesh, ready: n.Ready, read: n.readLocal}

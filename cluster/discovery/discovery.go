@@ -2,8 +2,6 @@
 //
 // Its results are only hints: a node's last known address, and what the node announces about
 // itself. The Raft configuration alone decides which nodes are members of the cluster.
-//
-// This package is a part of the server. It stays compatible, but applications should use package client.
 package discovery
 
 import (
@@ -23,7 +21,7 @@ type Peer struct {
 	Address    string      // the address of the peer port
 	Started    int64       // increases with every start of the node; the announcement with the highest value is used
 	Version    int         // the version of the peer protocol
-	Knows      fsm.Version // the latest log version that the node supports; 0 if it announced none
+	Knows      fsm.Version // the latest log version that the node supports
 
 	Manual   bool   `json:",omitempty"` // the node has no cluster, and only an operator may bootstrap one with it
 	Reset    bool   `json:",omitempty"` // a reset, a restore or a recovery has replaced the node's earlier data

@@ -1,6 +1,4 @@
 // Package member names the nodes of a cluster.
-//
-// This package is a part of the server. It stays compatible, but applications should use package client.
 package member
 
 import (

@@ -21,13 +21,12 @@ const (
 	IdentityFile = "node.json"
 	lockFile     = "lock"
 
-	// A data directory has FirstFormat until its log holds a command that spoolraft's first release does not
-	// support. The format then changes, so that the first release refuses to start on the directory.
+	// A data directory has FirstFormat until it records a log version.
 	FirstFormat = 1
 	LastFormat  = 2
 
-	// fencedFormat stands in the file while [Identity.fenced] holds. Releases that would overlook the reason
-	// refuse that format before they change anything.
+	// fencedFormat is only read. It marks a directory that is being replaced, waits, is isolated or was reset,
+	// which other fields say too. A new format must not take its number.
 	fencedFormat = 3
 )
 
@@ -40,7 +39,7 @@ type Identity struct {
 	Founders     []member.ID `json:"founders,omitempty"` // the cluster's initial members; cleared once this node has bootstrapped
 	Bootstrapped bool        `json:"bootstrapped,omitempty"`
 	Joining      bool        `json:"joining,omitempty"`   // the node has asked to join and is not a member yet
-	Strict       bool        `json:"strict,omitempty"`    // false if the first release created the directory, which then allows more settings; see [MadeLenient]
+	Strict       bool        `json:"strict,omitempty"`    // a directory without it allows more settings; see [MadeLenient]
 	Private      bool        `json:"private,omitempty"`   // whether the node has only ever listened on loopback
 	Started      int64       `json:"started,omitempty"`   // the number that identifies the node's latest start, normally the time of that start in Unix milliseconds; see [Identity.start]
 	Starts       []int64     `json:"starts,omitempty"`    // the values of Started for the node's recent starts, oldest first
@@ -60,16 +59,6 @@ type Identity struct {
 	// ServedBeside lists the clusters that claim to replace this one, and that the node has met while it had a
 	// leader. Their ids are separated by spaces.
 	ServedBeside string `json:"servedBeside,omitempty"`
-
-	// Deprecated: Only an earlier release sets and uses it.
-	Restored bool `json:"restored,omitempty"`
-}
-
-// fenced reports whether a node of an earlier release could do harm on the directory.
-func (i *Identity) fenced() bool {
-	mustNotServe := i.Swapping || i.Retired == RetiredReplaced || i.Awaits != ""
-	nameless := i.wasReset() && i.NodeID == "" // Earlier releases would report that as damage.
-	return mustNotServe || i.Isolated || nameless
 }
 
 // wasReset reports whether the node has given up its data, and has not found a cluster since.
@@ -189,7 +178,7 @@ const startsKept = 32
 // copy.
 func (i *Identity) start(dir string, now time.Time) error {
 	before := i.Starts
-	if len(before) == 0 && i.Started > 0 { // The first release stored only the latest start (Started), and no list of starts.
+	if len(before) == 0 && i.Started > 0 { // The directory has its latest start, but no list of starts.
 		before = []int64{i.Started}
 	}
 	i.Started = max(i.Started+1, now.UnixMilli())
@@ -203,8 +192,8 @@ func (i *Identity) start(dir string, now time.Time) error {
 
 func (i *Identity) MemberID() member.ID { return member.IDOf(i.NodeID, i.InstanceID) }
 
-// MadeLenient reports whether the first release of spoolraft created the data directory dir. A node that
-// runs on such a directory may keep using settings that are rejected for newer directories.
+// MadeLenient reports whether the identity in the data directory dir lacks [Identity.Strict]. A node that
+// runs on such a directory may keep using settings that are rejected for other directories.
 func MadeLenient(dir string) bool {
 	path := filepath.Join(dir, IdentityFile)
 	data, err := os.ReadFile(path)
@@ -252,17 +241,18 @@ func readIdentity(dir string) (*Identity, error) {
 	if err := UnsealJSON(path, data, id); err != nil {
 		return nil, err
 	}
-	if id.Format == fencedFormat && (id.fenced() || id.wasReset()) { // One release fenced every reset directory.
+	if id.Format == fencedFormat {
 		if id.Format = FirstFormat; id.LogVersion != 0 {
 			id.Format = LastFormat
 		}
 	}
+	mayLackName := id.wasReset() || id.Swapping || id.Retired == RetiredReplaced
 	switch {
 	case id.Format < FirstFormat || id.Format > LastFormat:
 		return nil, fmt.Errorf("%s has format %d, but this version supports formats up to %d: run the version that wrote it", path, id.Format, LastFormat)
 	case id.LogVersion > fsm.LastVersion:
 		return nil, fmt.Errorf("the log in %s may hold changes that this version does not support: run the version that wrote it, or a later one", dir)
-	case !id.MemberID().Valid() && !(id.NodeID == "" && id.fenced()):
+	case !id.MemberID().Valid() && !(id.NodeID == "" && mayLackName):
 		return nil, DamagedError{path, "it has no valid node ID", nil}
 	}
 	return id, nil
@@ -278,11 +268,7 @@ func (i *Identity) Save(dir string) error {
 }
 
 func (i *Identity) encode() ([]byte, error) {
-	stored := *i
-	if i.fenced() {
-		stored.Format = fencedFormat
-	}
-	data, err := json.MarshalIndent(stored, "", "  ")
+	data, err := json.MarshalIndent(i, "", "  ")
 	if err != nil {
 		return nil, err
 	}

@@ -65,7 +65,7 @@ func (r *boltReader) open(snapshot uint64) (err error) {
 	}
 	for at := min(snapshot, r.last); at > r.first; at-- {
 		if errors.Is(r.store.GetLog(at, new(raft.Log)), raft.ErrLogNotFound) {
-			r.first = at + 1 // Earlier releases left a gap in the log when they installed a snapshot. The usable log starts after the gap.
+			r.first = at + 1 // A stored log can have a gap where a snapshot was installed. The usable log starts after the gap.
 			break
 		}
 	}

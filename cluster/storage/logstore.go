@@ -383,11 +383,11 @@ func (s *checkedLog) dropAtStart(first, last uint64) error {
 	return nil
 }
 
-// dropBeforeGap removes the entries before a gap in the log, and returns the new first index. Earlier
-// releases left such a gap in Bolt when they installed a snapshot. [checkedLog.IsMonotonic] explains why
+// dropBeforeGap removes the entries before a gap in the log, and returns the new first index. A stored
+// log in Bolt can have such a gap where a snapshot was installed. [checkedLog.IsMonotonic] explains why
 // those entries are unsafe.
 func (s *checkedLog) dropBeforeGap(first, covered uint64) (uint64, error) {
-	if s.wal != nil { // No release left a range of missing entries in the WAL, only in Bolt.
+	if s.wal != nil { // Only a log in Bolt can have a range of missing entries.
 		return first, nil
 	}
 	for i := covered; i > first; i-- {

@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -17,11 +16,7 @@ import (
 
 // Reset moves the data of a stopped node into a subdirectory, which it returns. The result is "" if there
 // was no data. The node then joins a cluster as a new instance, and bootstraps one only on request.
-func Reset(dir string) (aside string, err error) { return ResetAs(dir, "") }
-
-// ResetAs is like [Reset], for a caller that may know the node's name. An earlier release starts on the
-// directory only if it has one, and the old data may be missing or too damaged to give it.
-func ResetAs(dir, nodeID string) (aside string, err error) {
+func Reset(dir string) (aside string, err error) {
 	if empty, _ := isEmpty(dir); !empty && !holdsNodeFiles(dir) {
 		return "", fmt.Errorf("%s is not the data directory of a node: it holds neither %s nor %s, and no log or snapshot", dir, IdentityFile, votesFile)
 	}
@@ -34,12 +29,9 @@ func ResetAs(dir, nodeID string) (aside string, err error) {
 	if err := durable.MakeDir(to.building); err != nil {
 		return "", err
 	}
-	if old, err := readIdentity(dir); err == nil {
-		nodeID = cmp.Or(old.NodeID, nodeID)
-	}
 	next := &Identity{Format: FirstFormat, Strict: true, JoinOnly: true, NeedsOld: true}
-	if member.ValidNode(nodeID) {
-		next.NodeID, next.InstanceID = nodeID, member.NewInstance()
+	if old, err := readIdentity(dir); err == nil && old.NodeID != "" {
+		next.NodeID, next.InstanceID = old.NodeID, member.NewInstance()
 	}
 	if err := next.Save(to.building); err != nil {
 		return "", err

@@ -128,7 +128,7 @@ func TestADrillLeavesTheNodesDataAlone(t *testing.T) {
 	inside := filepath.Join(dir, "drill")
 	for range 2 {
 		noError(t, drill(inside))
-		if id, err := startOn(t, inside); err != nil || id.Replaces != "" || !releasesRefuse(inside) {
+		if id, err := startOn(t, inside); err != nil || id.Replaces != "" || !id.Isolated {
 			t.Errorf("the drill has %+v: %v", id, err)
 		}
 	}

@@ -11,7 +11,6 @@ import (
 )
 
 // sumMember is the last member of a sealed JSON object, and holds the checksum of everything before it.
-// Releases that predate the checksum ignore this member, and drop it when they rewrite the document.
 const sumMember = `"sum":`
 
 // SealJSON appends the checksum, as a "sum" member, to a non-empty JSON object.
@@ -28,7 +27,7 @@ func UnsealJSON(path string, data []byte, into any) error {
 	}
 	at := bytes.LastIndex(data, []byte(sumMember))
 	if at < 0 {
-		return nil // Earlier versions wrote no checksum.
+		return nil // The document was stored without a checksum.
 	}
 	if want := SealJSON(append(data[:at-1:at-1], '}')); !bytes.Equal(bytes.TrimSpace(data), bytes.TrimSpace(want)) {
 		return DamagedError{path, "it fails its checksum", nil}

@@ -419,7 +419,7 @@ func (s *Directory) openSnapshots(hlog hclog.Logger) (err error) {
 		return err
 	}
 	s.Snapshots.verified.Store(&s.Newest.ID)
-	for _, m := range metas { // Add checksums to metadata that an earlier version wrote.
+	for _, m := range metas { // Add checksums to metadata that has none.
 		if err := sealJSONFile(filepath.Join(dir, m.ID, snapshotMetaFile)); err != nil && !IsNoSpace(err) {
 			return err
 		}

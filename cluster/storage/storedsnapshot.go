@@ -49,8 +49,8 @@ func (s *StoredSnapshot) Whole() (r io.ReadCloser, bytes int64, err error) {
 }
 
 // Outline returns the snapshot without the payloads that are in files, and its length. The receiving node
-// fetches those payloads separately. If the snapshot was taken before the cluster upgraded to log version
-// [fsm.PayloadRepair], which added such fetches, Outline returns the same as [StoredSnapshot.Whole].
+// fetches those payloads separately. A snapshot from before log version [fsm.PayloadRepair] has no such
+// form, so Outline then returns the same as [StoredSnapshot.Whole].
 func (s *StoredSnapshot) Outline() (r io.ReadCloser, bytes int64, err error) {
 	f, err := os.Open(s.path)
 	if err != nil {

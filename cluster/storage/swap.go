@@ -34,7 +34,7 @@ func swapping(dir string) bool {
 
 // beginSwap commits dir to its new data. It returns where the old data will be, or "" if there is none.
 func beginSwap(dir string) (aside string, err error) {
-	progress := &Identity{Swapping: true}
+	progress := &Identity{Format: FirstFormat, Swapping: true}
 	if slices.ContainsFunc(dataFiles, func(name string) bool { return Exists(filepath.Join(dir, name)) }) {
 		for at := time.Now().UTC(); aside == "" || Exists(aside); at = at.Add(time.Second) {
 			progress.Aside = asidePrefix + at.Format("20060102T150405Z")
@@ -116,7 +116,7 @@ func swapSteps(dir string, progress *Identity) (steps []func() error) {
 			return moveIfPresent(filepath.Join(building, oldIdentityFile), filepath.Join(aside, IdentityFile))
 		})
 		moveData(dir, aside)
-		then(func() error { return (&Identity{Swapping: true}).saveForOwner(dir) })
+		then(func() error { return (&Identity{Format: FirstFormat, Swapping: true}).saveForOwner(dir) })
 	}
 	moveData(building, dir)
 	then(func() error {

@@ -5,12 +5,14 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/internal/testtier"
 )
 
@@ -37,10 +39,12 @@ func startOn(t *testing.T, dir string) (*Identity, error) {
 	return s.ID, errors.Join(s.ID.Save(dir), s.RetireOtherData())
 }
 
-// releasesRefuse reports whether the directory has a format that no earlier release accepts.
-func releasesRefuse(dir string) bool {
-	data, _ := os.ReadFile(filepath.Join(dir, IdentityFile))
-	return strings.Contains(string(data), `"format": 3`)
+// stopsANode reports whether the directory's identity, as it stands, keeps a node from serving its data.
+func stopsANode(t *testing.T, dir string) bool {
+	t.Helper()
+	id, err := readIdentity(dir)
+	noError(t, err)
+	return id.Swapping || id.Retired == RetiredReplaced
 }
 
 // clusterIn returns the cluster that both the identity and the state in dir belong to.
@@ -72,8 +76,8 @@ func TestASwapSurvivesACrashAfterEveryStep(t *testing.T) {
 					noError(t, step())
 				}
 			}
-			if !releasesRefuse(dir) && clusterIn(t, dir) != after {
-				t.Fatalf("after step %d, an earlier release would serve the old data", crash)
+			if !stopsANode(t, dir) && clusterIn(t, dir) != after {
+				t.Fatalf("after step %d, a node would serve the old data", crash)
 			}
 		}
 		if crash%2 == 0 {
@@ -82,7 +86,7 @@ func TestASwapSurvivesACrashAfterEveryStep(t *testing.T) {
 		if id, err := startOn(t, dir); err != nil || id.ClusterID != after || clusterIn(t, dir) != after || Exists(building) || !Exists(notes) {
 			t.Fatalf("after step %d, the node has %+v: %v", crash, id, err)
 		}
-		if _, err := startOn(t, aside); !errors.Is(err, RetiredReplaced) || !releasesRefuse(aside) || clusterIn(t, aside) != before {
+		if _, err := startOn(t, aside); !errors.Is(err, RetiredReplaced) || clusterIn(t, aside) != before {
 			t.Fatalf("after step %d, the old data gives %v", crash, err)
 		}
 	}
@@ -96,7 +100,7 @@ func TestAResetCanBeUndoneUntilItIsPruned(t *testing.T) {
 	if again, err := Reset(dir); again != "" || err != nil {
 		t.Errorf("a second reset: %q, %v", again, err)
 	}
-	if id, err := startOn(t, dir); err != nil || !id.JoinOnly || id.ClusterID != "" || releasesRefuse(dir) {
+	if id, err := startOn(t, dir); err != nil || !id.JoinOnly || id.ClusterID != "" {
 		t.Errorf("the reset node has %+v: %v", id, err)
 	}
 	if _, err := Prune(dir); err == nil {
@@ -161,7 +165,7 @@ func TestReinstateDoesNotReachPastDamagedData(t *testing.T) {
 		noError(t, err)
 	}
 	noError(t, os.WriteFile(filepath.Join(dir, IdentityFile), []byte("damage"), 0o600))
-	_, err := ResetAs(dir, "a")
+	_, err := Reset(dir)
 	noError(t, err)
 	_, _, err = Reinstate(dir)
 	noError(t, err)
@@ -198,8 +202,7 @@ func TestOldDataIsCountedAndGuarded(t *testing.T) {
 	}
 }
 
-// An earlier release keeps joinOnly for good, and drops the fields that it does not know.
-func TestPruneAcceptsANodeThatJoinedUnderAnEarlierRelease(t *testing.T) {
+func TestPruneAcceptsAnIdentityWithJoinOnlyButWithoutNeedsOld(t *testing.T) {
 	dir := t.TempDir()
 	restoreInto(t, dir, false)
 	_, err := Reset(dir)
@@ -213,17 +216,34 @@ func TestPruneAcceptsANodeThatJoinedUnderAnEarlierRelease(t *testing.T) {
 	}
 }
 
-func TestAResetNodeMayRunAnEarlierReleaseOrTakeAnotherName(t *testing.T) {
+func TestAResetNodeMayTakeAnotherName(t *testing.T) {
 	withData, empty := t.TempDir(), t.TempDir()
 	restoreInto(t, withData, false)
-	for dir, known := range map[string]string{withData: "", empty: "a"} {
-		_, err := ResetAs(dir, known)
+	for _, dir := range []string{withData, empty} {
+		_, err := Reset(dir)
 		noError(t, err)
-		if id, err := readIdentity(dir); err != nil || id.NodeID != "a" || id.Format != FirstFormat || releasesRefuse(dir) {
-			t.Errorf("an earlier release refuses %+v: %v", id, err)
+		if id, err := LoadIdentity(dir, "b"); err != nil || id.NodeID != "b" {
+			t.Errorf("the node has %+v: %v", id, err)
 		}
-		_, err = LoadIdentity(dir, "b")
-		noError(t, err)
+	}
+}
+
+func TestAnIdentityInTheFencedFormatIsRead(t *testing.T) {
+	for name, stored := range map[string]Identity{
+		"a reset without a name": {JoinOnly: true},
+		"a swap":                 {Swapping: true},
+		"replaced data":          {NodeID: "a", InstanceID: member.NewInstance(), ClusterID: "c", Retired: RetiredReplaced, LogVersion: 31},
+		"an isolated copy":       {NodeID: "a", InstanceID: member.NewInstance(), ClusterID: "c", Isolated: true, LogVersion: 33},
+	} {
+		dir, want := t.TempDir(), stored
+		if want.Format = FirstFormat; want.LogVersion != 0 {
+			want.Format = LastFormat
+		}
+		stored.Format = fencedFormat
+		noError(t, stored.Save(dir))
+		if got, err := readIdentity(dir); err != nil || !reflect.DeepEqual(*got, want) {
+			t.Errorf("%s is read as %+v: %v", name, got, err)
+		}
 	}
 }
 
@@ -263,12 +283,12 @@ func TestOnlyTheLatestOfNestedDirectoriesServes(t *testing.T) {
 	refused := func(dirs ...string) {
 		t.Helper()
 		for _, dir := range dirs {
-			if _, err := startOn(t, dir); !errors.Is(err, RetiredReplaced) || !releasesRefuse(dir) {
+			if _, err := startOn(t, dir); !errors.Is(err, RetiredReplaced) {
 				t.Errorf("%s: %v", dir, err)
 			}
 		}
 	}
-	for i, dir := range []string{top, second, third} { // An earlier release runs on each, and marks nothing.
+	for i, dir := range []string{top, second, third} { // A node has run on each, and has marked no other as replaced.
 		restoreInto(t, dir, false)
 		id, err := readIdentity(dir)
 		noError(t, err)
@@ -276,7 +296,7 @@ func TestOnlyTheLatestOfNestedDirectoriesServes(t *testing.T) {
 		noError(t, id.start(dir, time.Now().Add(time.Duration(i)*time.Minute)))
 	}
 	refused(second)
-	if _, err := startOn(t, third); err != nil || !releasesRefuse(top) {
+	if _, err := startOn(t, third); err != nil || !stopsANode(t, top) {
 		t.Errorf("the latest directory did not retire the first: %v", err)
 	}
 	if id, err := startOn(t, filepath.Join(top, "mistyped")); err != nil || !id.JoinOnly {

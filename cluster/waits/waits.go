@@ -7,8 +7,6 @@
 // The [List] wakes a waiter only if the queue has more receivable messages than waiters with a turn. A
 // message is receivable if it is visible and the queue's rate limit allows a receive. [List.WakeAhead] also
 // wakes one that has a receive key for a message that is about to be stored.
-//
-// This package is a part of the server. It stays compatible, but applications should use package client.
 package waits
 
 import (

@@ -32,9 +32,6 @@ func New(cfg Config) *Controller { return &Controller{cfg: cfg} }
 // example, a receive that would find no message needs no log entry. Accept overwrites the items slice.
 func (a *Controller) Accept(items ...*propose.Item) {
 	items = a.cfg.Versions.Filter(items)
-	if a.cfg.Replica.Rules() < fsm.Permits {
-		propose.DropPermits(items)
-	}
 	batch := items[:0]
 	for _, i := range items {
 		if commitIndex, claimed := a.claimAhead(i); claimed {

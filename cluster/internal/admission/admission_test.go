@@ -3,7 +3,6 @@ package admission
 import (
 	"context"
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
@@ -31,15 +30,13 @@ type leader struct {
 	rounds     *int   // how often the dispatcher has passed commands to the admission controller
 }
 
-func newLeader(t *testing.T) *leader { return newLeaderAt(t, fsm.LastVersion) }
-
-func newLeaderAt(t *testing.T, version fsm.Version) *leader {
+func newLeader(t *testing.T) *leader {
 	var batcher *propose.Batcher
 	n := parttest.New(t, func(l *raft.Log, a *replica.Applied) { batcher.OnApplied(l.Data, a) })
 	noticed := propose.NewNoticed(func() uint64 { return 0 }, 0)
 	batcher = propose.NewBatcher(propose.BatcherConfig{
 		Noticed: noticed, Raft: n.Raft.Instance, CommitIndex: n.Raft.CommitIndex, NowMs: n.Replica.NowMs, Observe: func(int, time.Duration) {},
-		MayOverlap: func() bool { return false }, RoundTrip: func() time.Duration { return 0 },
+		RoundTrip: func() time.Duration { return 0 },
 		CheckDisk: func() error { return nil }, CheckClock: func() error { return nil }, CheckVersion: func(*fsm.Command) error { return nil },
 	})
 	n.StartRaft(t)
@@ -48,7 +45,7 @@ func newLeaderAt(t *testing.T, version fsm.Version) *leader {
 	await.Until(t, "the node is elected", n.Raft.IsLeader)
 	window := fsm.Patch{Set: fsm.FieldDedupWindow, To: fsm.Settings{DedupWindowSeconds: 3600}}
 	if _, err := batcher.Apply([]fsm.Command{
-		{Op: fsm.OpInit, ClusterID: n.Identity.ClusterID()}, fsm.AdoptRules(version, true),
+		{Op: fsm.OpInit, ClusterID: n.Identity.ClusterID()}, fsm.AdoptRules(fsm.LastVersion, true),
 		{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: "q", Patch: window},
 	}...); err != nil {
 		t.Fatal(err)
@@ -75,7 +72,6 @@ func newLeaderAt(t *testing.T, version fsm.Version) *leader {
 			controller.Accept(items...)
 		},
 		CopyBytes: controller.CopyBytes,
-		Rules:     func() fsm.Version { return fsm.Bundles },
 	})
 	return &leader{n, t, dispatcher, batcher, controller.cfg.Waits, func() {
 		free = 1 << 20
@@ -137,17 +133,17 @@ func TestADeposedLeaderDoesNotTrustItsState(t *testing.T) {
 // admission several times (rounds). When the batch is repeated, its messages are duplicates and make no
 // copies, so one round is enough.
 func TestOnlyNewPublishesAreChargedForTheirCopies(t *testing.T) {
-	l := newLeaderAt(t, fsm.SharedPayloads-1)
+	l := newLeader(t)
 	l.do(fsm.Command{Op: fsm.OpCreateTopic, Spool: fsm.DefaultSpool, Topic: "t"})
 	for i := range 33 {
 		queue := fmt.Sprint("q", i)
 		l.do(fsm.Command{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: queue})
 		l.do(fsm.Command{Op: fsm.OpSubscribe, Spool: fsm.DefaultSpool, Topic: "t", Queue: queue, Subscription: &fsm.Subscription{}})
 	}
-	batch, payload := make([]fsm.Command, 12), strings.Repeat("x", 256<<10)
+	batch := make([]fsm.Command, 4000)
 	for i := range batch {
 		batch[i] = send(fmt.Sprint(i))
-		batch[i].Queue, batch[i].Topic, batch[i].Payload = "", "t", payload
+		batch[i].Queue, batch[i].Topic = "", "t"
 	}
 	for _, want := range []fsm.Code{fsm.CodeOK, fsm.CodeDuplicate} {
 		*l.rounds = 0

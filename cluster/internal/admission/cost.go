@@ -46,7 +46,7 @@ func (a *Controller) admit(i *propose.Item) bool {
 		return true
 	}
 	copies := a.copiesCost(c)
-	if copies.Disk > propose.MaxPartBytes && c.Divisible() && a.cfg.Replica.Rules() >= propose.BoundedCalls {
+	if copies.Disk > propose.MaxPartBytes && c.Divisible() {
 		i.Refuse(propose.ErrBusy) // The node that cut this piece did not know of most subscriptions yet.
 		return false
 	}

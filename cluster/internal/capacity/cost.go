@@ -19,10 +19,7 @@ const logItemBytes = 64
 // because they move to disk.
 func (c *Monitor) Cost(cmd *fsm.Command, copies int) propose.Cost {
 	data, messages := cmd.DataBytes(), max(cmd.Len(), len(cmd.Sends()))
-	stored := min(copies*data, messages*fsm.MaxCopiesBytes)
-	if c.cfg.Replica.Rules() >= fsm.SharedPayloads {
-		stored = min(stored, data)
-	}
+	stored := min(copies*data, messages*fsm.MaxCopiesBytes, data) // The copies of a publish share its payload.
 	records := copies * max(cmd.Footprint()-data, 0)
 	return propose.Cost{Disk: int64(data + stored + records + messages*(logItemBytes+copies*len(cmd.Topic))), Memory: int64(records)}
 }
@@ -89,7 +86,7 @@ func (c *Monitor) diskLimit() room {
 	d, voters := c.cfg.Disk, c.cfg.Raft.PeerVoters()
 	measured := d.measured.Load()
 	limit := func(id member.ID, free, size uint64) room {
-		if size == 0 { // The disk could not be measured, or its node's release does not report it.
+		if size == 0 { // The disk could not be measured.
 			return unlimited
 		}
 		return room{id, measured + d.room(free, size)}

@@ -7,8 +7,6 @@
 //   - If a quorum of able voters reach each other, any leader that no quorum can use is in the way.
 //   - If N voters may fail, the others can elect a leader after any N have stopped, whichever of them has
 //     the longest log.
-//   - A voter of an earlier release sends no [Report]. Its disk counts as neither slow nor fast, and its
-//     links count as working unless the other end says otherwise.
 //
 // DESIGN.md gives the reasons.
 package health

@@ -8,20 +8,10 @@ func (vs Voters) Faster(leader WriteTime) []member.ID {
 	urgent := vs.leader().exceedsLimit()
 	return vs.candidates(urgent, func(candidate, v Voter) bool {
 		offer := WriteTime{Local: max(v.FsyncHigh, v.Work), Network: candidate.RoundTrip}
-		own := leader
-		// An earlier release reports only its fsyncs, and the round trips that exceed the limit. In all else, it may be
-		// as slow as the leader.
-		if candidate.RoundTrip == 0 {
-			offer.Network = leader.Network
-			if excessive(leader.Network) {
-				offer.Network = maxRoundTrip
-			}
-		}
-		if v.Work == 0 {
-			own.Local = vs.leader().slowFsync()
-		}
+		reachesQuorum := candidate.RoundTrip > 0
 		diskWorks := v.Measured() && !v.exceedsLimit()
-		return !v.Leads && v.able() && v.Well && diskWorks && own.farLongerThan(offer)
+		fit := !v.Leads && v.able() && v.Well && diskWorks
+		return reachesQuorum && fit && leader.farLongerThan(offer)
 	})
 }
 

@@ -56,17 +56,14 @@ func TestAttemptsToGiveWayBecomeRare(t *testing.T) {
 	}
 }
 
-// Earlier releases report neither their work nor their round trips within the limit.
 func TestALeaderComparesOnlyWhatTheOthersReport(t *testing.T) {
 	for name, c := range map[string]struct {
 		fsync     time.Duration // of every voter
 		leader    WriteTime
-		followers WriteTime // zero for an earlier release
+		followers WriteTime
 		moves     bool
 	}{
-		"loaded among earlier releases":         {ms, WriteTime{80 * ms, ms}, WriteTime{}, false},
-		"at the limit among earlier releases":   {ms, WriteTime{ms, 370 * ms}, WriteTime{}, false},
-		"over the limit among earlier releases": {ms, WriteTime{ms, 380 * ms}, WriteTime{}, true},
+		"the followers do not reach each other": {ms, WriteTime{80 * ms, 600 * ms}, WriteTime{ms, 0}, false},
 		"all are loaded":                        {ms, WriteTime{80 * ms, ms}, WriteTime{60 * ms, ms}, false},
 		"only the leader applies slowly":        {ms, WriteTime{80 * ms, ms}, WriteTime{ms, ms}, true},
 		"over the limit with slow disks":        {300 * ms, WriteTime{300 * ms, 600 * ms}, WriteTime{300 * ms, ms}, true},

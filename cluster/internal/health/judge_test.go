@@ -12,10 +12,10 @@ import (
 
 const ms = time.Millisecond
 
-// withDisks returns healthy voters named a, b and so on, of which a leads. A time of 0 stands for an earlier release.
+// withDisks returns healthy voters named a, b and so on, of which a leads. A time of 0 stands for a disk that is not measured yet.
 func withDisks(fsyncs ...time.Duration) (vs Voters) {
 	for i, d := range fsyncs {
-		vs = append(vs, Voter{Report: Report{FsyncLow: d, FsyncHigh: d}, ID: member.IDOf(string(rune('a'+i)), "0"), Leads: i == 0, Reachable: true, Well: true})
+		vs = append(vs, Voter{Report: Report{FsyncLow: d, FsyncHigh: d, RoundTrip: ms}, ID: member.IDOf(string(rune('a'+i)), "0"), Leads: i == 0, Reachable: true, Well: true})
 	}
 	return vs
 }
@@ -98,7 +98,7 @@ func TestVerdicts(t *testing.T) {
 		"one slow disk":          {withDisks(ms, 300*ms, ms), "true 3 1 disk_slow:b"},
 		"all disks at the limit": {withDisks(1050*ms, 1050*ms, 1050*ms), "true 3 1"},
 		"two beyond the limit":   {withDisks(ms, 2000*ms, 2000*ms), "true 3 0 disk_slow:b disk_slow:c"},
-		"earlier releases":       {withDisks(300*ms, 0, 0), "true 3 1"},
+		"unmeasured disks":       {withDisks(300*ms, 0, 0), "true 3 1"},
 		"one link among five":    {changed(withDisks(ms, ms, ms, ms, ms), func(vs Voters) { vs[1].Unreached = []member.ID{vs[2].ID} }), "true 5 1 link_down:bc"},
 		"a dead voter":           {changed(withDisks(ms, ms, ms), func(vs Voters) { vs[1].Unreached, vs[2] = []member.ID{vs[2].ID}, Voter{ID: vs[2].ID} }), "true 2 0"},
 		"nothing is stored":      {changed(withDisks(ms, 0, 0), func(vs Voters) { vs[0].Stalled, vs[0].Last = 1, 1 }), "false 1 0 writes_stalled:a"},

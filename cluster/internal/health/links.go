@@ -29,24 +29,6 @@ func (r *Report) AddLink(l Link, peers int) {
 	}
 }
 
-// Incoming is what a node sees of another's attempts to reach it.
-type Incoming struct {
-	Pings          bool // whether the other node's pings arrive
-	NewConnections bool // whether new connections reach this node's port
-}
-
-// Completed adds what release 0.9.0 does not report: whether its old connection to the given node still works. That
-// is so if its pings arrive, and its trials fail before they could lose a large packet.
-func (r Report) Completed(to member.ID, seen Incoming) Report {
-	unexplained := slices.Contains(r.Unreached, to) && !slices.Contains(r.Lossy, to) && !slices.Contains(r.StillLinked, to)
-	rejected := slices.ContainsFunc(r.Rejections, func(r Rejection) bool { return r.Peer == to })
-	failsEarly := rejected || !seen.NewConnections
-	if unexplained && seen.Pings && failsEarly {
-		r.StillLinked = append(slices.Clip(r.StillLinked), to)
-	}
-	return r
-}
-
 func (v Voter) slowLink(to Voter) Link {
 	if i := slices.IndexFunc(v.SlowLinks, func(l Link) bool { return l.Peer == to.ID }); i >= 0 {
 		return v.SlowLinks[i]

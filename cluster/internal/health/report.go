@@ -52,7 +52,7 @@ const (
 // the write before an fsync.
 func beyond(limit, measured time.Duration) bool { return measured > limit+limit/4 }
 
-// Measured reports whether the node measures its health. Earlier releases do not.
+// Measured reports whether the node has measured its disk.
 func (r Report) Measured() bool { return r.FsyncHigh > 0 }
 
 func (r Report) exceedsLimit() bool { return beyond(maxFsync, r.FsyncLow) }

@@ -63,32 +63,6 @@ func TestOnlyTheLeaderCanServeOnOldConnections(t *testing.T) {
 	}
 }
 
-func TestALeaderJudgesTheLinksOfAnEarlierReleaseByWhatArrives(t *testing.T) {
-	for name, c := range map[string]struct {
-		seen              Incoming
-		rejected, resigns bool
-	}{
-		"a firewall stops new connections": {seen: Incoming{Pings: true}},
-		"a certificate has expired":        {seen: Incoming{Pings: true, NewConnections: true}, rejected: true},
-		"large packets are lost":           {seen: Incoming{Pings: true, NewConnections: true}, resigns: true},
-		"the port is closed":               {resigns: true},
-		"the old connections have ended":   {seen: Incoming{NewConnections: true}, rejected: true, resigns: true},
-	} {
-		vs := withDisks(ms, ms, ms)
-		leader := vs[0].ID
-		for i := 1; i < len(vs); i++ {
-			vs[i].Unreached = []member.ID{leader}
-			if c.rejected {
-				vs[i].Rejections = []Rejection{{Peer: leader, Text: "expired"}}
-			}
-			vs[i].Report = vs[i].Completed(leader, c.seen)
-		}
-		if got := vs.InTheWay(leader); got != c.resigns {
-			t.Errorf("%s: the leader resigns: %v", name, got)
-		}
-	}
-}
-
 func TestAVoterThatReachesNoQuorumStandsForElection(t *testing.T) {
 	vs := withDisks(ms, ms, ms)
 	vs[0].Leads = false
@@ -118,7 +92,7 @@ func TestAStalledLeaderStaysUnlessTheOthersCanDoBetter(t *testing.T) {
 		"the stall follows leadership":  {func(a, b, _ *Voter) { a.Resting, b.Resting = true, true }, false},
 		"such a stall lasts":            {func(a, b, _ *Voter) { a.Stalled, a.Resting, b.Resting = time.Minute, true, true }, true},
 		"the links explain it":          {func(a, b, c *Voter) { a.Resting, b.Resting, a.Unreached = true, true, []member.ID{b.ID, c.ID} }, true},
-		"they run an earlier release":   {func(_, b, c *Voter) { b.Report, c.Report = Report{}, Report{} }, true},
+		"they have not reported yet":    {func(_, b, c *Voter) { b.Report, c.Report = Report{}, Report{} }, true},
 		"nobody applies the entry":      {func(a, _, _ *Voter) { a.Committed = 1 }, false},
 		"only the followers applied it": {func(a, b, c *Voter) { a.Committed, b.Applied, c.Applied = 1, 1, 1 }, true},
 	} {

@@ -176,8 +176,7 @@ func (f *Failover) canvass(stop <-chan struct{}) (elected bool, rivals int) {
 }
 
 // ask asks each voter for its term, its last log index and whether it has lost the leader too. It returns
-// the responses that arrive in time. It skips voters that have no link to this node, and voters
-// whose release is too old to support the request.
+// the responses that arrive in time. It skips voters that have no link to this node.
 func (f *Failover) ask(voters []member.ID, stop <-chan struct{}) map[member.ID]position {
 	type response struct {
 		from  member.ID
@@ -185,7 +184,7 @@ func (f *Failover) ask(voters []member.ID, stop <-chan struct{}) map[member.ID]p
 	}
 	responses, open := make(chan response, 2*len(voters)), 0 // The buffer holds two responses per voter, because a closing link can call the callback below a second time.
 	for _, id := range voters {
-		if l := f.cfg.Mesh.Link(id); l != nil && l.Supports(peer.FrameCanvass) {
+		if l := f.cfg.Mesh.Link(id); l != nil {
 			open++
 			defer l.Abandon(l.Request(peer.FrameCanvass, nil, func(frame peer.Frame, _ error) bool {
 				responses <- response{id, frame}

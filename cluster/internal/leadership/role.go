@@ -155,8 +155,11 @@ func (l *Role) begin(next *tenure) {
 }
 
 // prepare applies an entry of the new term, which proves that all earlier entries are applied
-// too. In a new cluster it then initializes the state machine.
+// too. It then initializes the state machine of a new cluster, or brings that of an old one to the floor.
 func (l *Role) prepare(next *tenure) error {
+	if err := l.cfg.Versions.Waiting(); err != nil {
+		return err
+	}
 	// Check the clocks first, because this node's clock will timestamp the cluster's log entries from now on.
 	// If that clock lagged, new messages would get old timestamps and expire early.
 	if _, err := l.cfg.Clock.Compare(); err == logtime.ErrClocksUnknown {
@@ -170,24 +173,32 @@ func (l *Role) prepare(next *tenure) error {
 		return err
 	}
 	next.Term = a.Term
-	if a.AfterLate {
-		l.cfg.Batcher.CommittedLate()
+	if _, initialized := l.cfg.Replica.Sealer(); !initialized {
+		return l.initialize()
 	}
-	if _, ok := l.cfg.Replica.Sealer(); !ok {
-		first := fsm.Command{Op: fsm.OpInit, ClusterID: l.cfg.Identity.ClusterID()}
-		rand.Read(first.Secret[:])
-		commands := []fsm.Command{first}
-		if v := l.cfg.Versions.LogVersion(); v > fsm.BaseVersion {
-			commands = append(commands, fsm.AdoptRules(v, true))
-		}
-		if l.cfg.Caps != (fsm.Caps{}) {
-			commands = append(commands, fsm.Command{Op: fsm.OpSetCaps, Spool: fsm.DefaultSpool, Caps: l.cfg.Caps})
-		}
-		if _, err := l.cfg.Batcher.Apply(commands...); err != nil {
+	// The adoption leaves log time alone, so that the outage before it does not use up any deduplication window.
+	// It is repeated while the machine applies overdue expiries.
+	for floor := l.cfg.Versions.Floor(); l.cfg.Replica.Rules() < floor; {
+		if _, err := l.cfg.Batcher.CatchUp(fsm.AdoptRules(floor, false)); err != nil {
 			return err
 		}
 	}
+	if a.AfterLate {
+		l.cfg.Batcher.CommittedLate()
+	}
 	return nil
+}
+
+// initialize proposes the first commands of a new cluster.
+func (l *Role) initialize() error {
+	first := fsm.Command{Op: fsm.OpInit, ClusterID: l.cfg.Identity.ClusterID()}
+	rand.Read(first.Secret[:])
+	commands := []fsm.Command{first, fsm.AdoptRules(l.cfg.Versions.LogVersion(), true)}
+	if l.cfg.Caps != (fsm.Caps{}) {
+		commands = append(commands, fsm.Command{Op: fsm.OpSetCaps, Spool: fsm.DefaultSpool, Caps: l.cfg.Caps})
+	}
+	_, err := l.cfg.Batcher.Apply(commands...)
+	return err
 }
 
 // end stops this node from serving requests as the leader.

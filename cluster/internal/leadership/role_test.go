@@ -21,7 +21,7 @@ func elected(t *testing.T, suspendRaft func(bool)) (*Role, *parttest.Node) {
 	n, noticed := parttest.New(t, nil), propose.NewNoticed(func() uint64 { return 0 }, 0)
 	batcher = propose.NewBatcher(propose.BatcherConfig{
 		Noticed: noticed, Raft: n.Raft.Instance, NowMs: n.Replica.NowMs, Observe: func(int, time.Duration) {},
-		MayOverlap: func() bool { return false }, RoundTrip: func() time.Duration { return 0 },
+		RoundTrip: func() time.Duration { return 0 },
 		CheckDisk: func() error { return nil }, CheckClock: func() error { return nil }, CheckVersion: func(*fsm.Command) error { return nil },
 	})
 	n.StartRaft(t)
@@ -31,7 +31,7 @@ func elected(t *testing.T, suspendRaft func(bool)) (*Role, *parttest.Node) {
 		Raft: n.Raft, Identity: n.Identity, Mesh: n.Mesh, Replica: n.Replica, Batcher: batcher, Tasks: n.Life.Tasks(), Log: n.Log,
 		Waits: waits.New(n.Replica.Receivable, time.Second), SuspendRaft: suspendRaft,
 		Clock:    logtime.NewMonitor(logtime.Config{Clock: logtime.NewClock(time.Now, time.Minute), Raft: n.Raft}),
-		Versions: versions.New(versions.Config{Identity: n.Identity}),
+		Versions: versions.New(versions.Config{Floor: fsm.MinVersion, Raft: n.Raft, Identity: n.Identity}),
 	})
 	n.Life.Tasks().Go(func() { role.Run(n.Life.Tasks().Stopping()) })
 	await.Until(t, "the node serves", n.Raft.Serving)

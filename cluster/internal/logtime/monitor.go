@@ -144,7 +144,7 @@ func (c *Monitor) NowMs() int64 {
 	case known && leader.LogTimeMs != 0:
 		return leader.LogTime().UnixMilli()
 	case known && (!trusted || leader.Now().Sub(now).Abs() <= 2*c.cfg.Clock.limit):
-		return leader.Now().UnixMilli() // A leader of an earlier release reports only its wall clock.
+		return leader.Now().UnixMilli() // The leader does not trust its log time yet, and reports only its wall clock.
 	case trusted:
 		return now.UnixMilli()
 	default:

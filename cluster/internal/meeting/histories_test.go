@@ -31,16 +31,13 @@ var (
 	anyLinks = []partition{nothingCrosses, nearHearsFar, farHearsNear}
 )
 
-// TestEveryHistory tries all histories up to a number of events. In a mixed cluster, today's nodes must keep their
-// promises whatever the release's node does, and every rebuild must work.
+// TestEveryHistory tries all histories up to a number of events.
 func TestEveryHistory(t *testing.T) {
 	for name, s := range map[string]search{
-		"three nodes":              {nodes: 3, partitions: anyLinks, events: 6, rebuildWithin: 6},
-		"three nodes and a spare":  {nodes: 3, spares: 1, partitions: twoWay, events: 5, rebuildWithin: 2},
-		"four nodes":               {nodes: 4, partitions: twoWay, events: 5, rebuildWithin: 3},
-		"five nodes":               {nodes: 5, partitions: anyLinks, events: 5, rebuildWithin: 2},
-		"one of three is 5b1cb401": {nodes: 3, released: 0b001, partitions: twoWay, events: 5, rebuildWithin: 5},
-		"two of three are":         {nodes: 3, released: 0b011, partitions: twoWay, events: 4, rebuildWithin: 4},
+		"three nodes":             {nodes: 3, partitions: anyLinks, events: 6, rebuildWithin: 6},
+		"three nodes and a spare": {nodes: 3, spares: 1, partitions: twoWay, events: 5, rebuildWithin: 2},
+		"four nodes":              {nodes: 4, partitions: twoWay, events: 5, rebuildWithin: 3},
+		"five nodes":              {nodes: 5, partitions: anyLinks, events: 5, rebuildWithin: 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -56,9 +53,9 @@ func TestEveryHistory(t *testing.T) {
 	}
 }
 
-func TestTheSearchFindsTheFaultsOfTheRelease(t *testing.T) {
+func TestTheSearchFindsAPlantedFault(t *testing.T) {
 	t.Parallel()
-	s := search{nodes: 3, released: 0b111, judgesRelease: true, partitions: twoWay, events: 5, rebuildWithin: 5}
+	s := search{nodes: 3, hasty: 0b111, partitions: twoWay, events: 5, rebuildWithin: 5}
 	broken := s.run(t)
 	for _, outcome := range []string{stopsWithWrites, retiresAQuorum} {
 		if history, found := broken[outcome]; found {
@@ -73,8 +70,7 @@ func TestTheSearchFindsTheFaultsOfTheRelease(t *testing.T) {
 type search struct {
 	nodes         uint8
 	spares        uint8 // further machines, which are empty and stopped at first
-	released      set   // the machines that run the release
-	judgesRelease bool  // whether the decisions of those machines are checked too
+	hasty         set   // the machines with a planted fault
 	partitions    []partition
 	events        int // the length of the longest history
 	rebuildWithin int // A rebuild follows every history up to this length.
@@ -108,8 +104,8 @@ func (h *history) String() string {
 func (s *search) run(t *testing.T) map[string]*history {
 	s.broken, s.rebuilt, s.rests = map[string]*history{}, map[world]bool{}, map[starting][]world{}
 	first := world{size: s.nodes}
-	for i := range s.released.all() {
-		first.nodes[i].released = true
+	for i := range s.hasty.all() {
+		first.nodes[i].hasty = true
 	}
 	type arrival struct {
 		world
@@ -153,8 +149,6 @@ func (s *search) run(t *testing.T) map[string]*history {
 	}
 }
 
-func (s *search) judges(n node) bool { return s.judgesRelease || !n.released }
-
 func (s *search) breaks(outcome string, h *history) {
 	if s.broken[outcome] == nil {
 		s.broken[outcome] = h
@@ -162,7 +156,7 @@ func (s *search) breaks(outcome string, h *history) {
 }
 
 func (s *search) checkReaction(w *world, st step, before *history) {
-	if st.what != retires && st.what != yields || !s.judges(w.nodes[st.machine]) {
+	if st.what != retires {
 		return
 	}
 	n, h := w.nodes[st.machine], &history{st.machine, st.what, before}
@@ -201,16 +195,15 @@ func (w *world) addedUnderNewNames(old node) set {
 }
 
 func (s *search) checkWarnings(w *world, h *history) {
-	for i := range w.where(s.judges).all() {
+	for i := range int(w.size) {
 		if !w.serves(i) || w.foreignTo(i) == 0 {
 			continue
 		}
 		mayServe := w.where(func(n node) bool { return !n.announcesWaiting() })
-		if w.foreignTo(i)&mayServe != 0 && !w.reportsASplit(i) {
+		if w.foreignTo(i)&mayServe != 0 && !w.view(i).IsSplit() {
 			s.breaks(hidesASplit, h)
 		}
-		warns := w.nodes[i].released || len(w.view(i).Warnings()) > 0
-		if !warns {
+		if len(w.view(i).Warnings()) == 0 {
 			s.breaks(hidesAMeeting, h)
 		}
 	}

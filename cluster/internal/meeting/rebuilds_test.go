@@ -99,7 +99,7 @@ func (s *search) checkReplacements(w world, first int, h *history) {
 		for what, next := range map[string]world{"is replaced by a reset": w.reset(i), "is replaced by a new disk": w.with(i, disk{}, disk{})} {
 			h := &history{i, what, h}
 			for _, end := range s.rest(next, only(i), h) {
-				succeeds := end.comrades(first).has(i) && !end.reportsASplit(first)
+				succeeds := end.comrades(first).has(i) && !end.view(first).IsSplit()
 				if !succeeds && !w.hasQuorumAmong(others) {
 					s.breaks(stallsAReplacement, h)
 				}
@@ -147,7 +147,7 @@ func (s *search) replaceTheDead(w world, first int, dead set, h *history) {
 	for _, st := range replacements {
 		h := &history{st.machine, st.what, h}
 		for _, end := range s.rest(st.next, only(st.machine), h) {
-			if !end.comrades(first).has(st.machine) || end.reportsASplit(first) {
+			if !end.comrades(first).has(st.machine) || end.view(first).IsSplit() {
 				s.breaks(minorityBlocks, h)
 			}
 			s.replaceTheDead(end, first, dead&^only(i), h)

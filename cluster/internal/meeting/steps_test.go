@@ -12,7 +12,6 @@ const (
 	everyone  = -1
 
 	retires = "retires"
-	yields  = "yields"
 )
 
 type step struct {
@@ -31,7 +30,6 @@ func (w *world) reactions() (steps []step) {
 			steps = append(steps, step{machine, what, next})
 		}
 	}
-	add(everyone, "ten seconds pass", w.tenSecondsLater())
 	for i := range w.where(func(n node) bool { return n.up }).all() {
 		what, next := w.reaction(i)
 		add(i, what, next)
@@ -62,10 +60,7 @@ func (w world) reaction(i int) (what string, next world) {
 	case w.mustRetire(i):
 		n.retired = true
 		return retires, next.stopped(only(i))
-	case w.releaseYieldsTo(i) != 0:
-		n.waiting, n.awaits = true, w.releaseYieldsTo(i)
-		return yields, next.stopped(only(i))
-	case !n.released:
+	default:
 		n.leftOver = w.view(i).IsLeftOver()
 	}
 	return "announces whether it is left over", next
@@ -81,17 +76,10 @@ func (n *node) join(i int, member disk) {
 }
 
 func (w *world) mustRetire(i int) bool {
-	if w.nodes[i].released {
-		return w.releaseRetires(i)
+	if w.nodes[i].hasty {
+		return w.foreignTo(i)&w.where(func(n node) bool { return n.succeeds(w.nodes[i].cluster) }) != 0
 	}
 	return w.view(i).Successor() != ""
-}
-
-func (w *world) reportsASplit(i int) bool {
-	if w.nodes[i].released {
-		return w.releaseReportsASplit(i)
-	}
-	return w.view(i).IsSplit()
 }
 
 // rebuilds returns the ways to create the given cluster on machine i. The backup is of cluster 1, before any write.

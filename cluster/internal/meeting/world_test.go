@@ -47,8 +47,7 @@ type node struct {
 
 	leftOver bool // whether the node announces that it waits, because it is left over
 
-	// A node of release 5b1cb401 follows that release's rule, which has two timers.
-	released, ranLong, ledLately bool
+	hasty bool // a planted fault: the node retires for any successor that it hears of
 }
 
 func (n node) runsRaft() bool { return n.up && n.cluster != 0 && !n.waiting }
@@ -113,6 +112,13 @@ func (w *world) serves(i int) bool {
 	return w.nodes[i].runsRaft() && w.comrades(i).isQuorumOf(w.nodes[i].voters)
 }
 
+func (n node) phase() discovery.Phase {
+	if n.announcesWaiting() {
+		return discovery.Waiting
+	}
+	return 0
+}
+
 // replicated returns the world after each cluster that serves has brought its nodes up to date.
 func (w world) replicated() world {
 	for i := range int(w.size) {
@@ -120,9 +126,9 @@ func (w world) replicated() world {
 			for j := range w.comrades(i).all() {
 				n.writes, n.voters = n.writes|w.nodes[j].writes, n.voters|w.nodes[j].voters
 			}
-			n.ledLately, n.leftOver = n.released, false
+			n.leftOver = false
 			for j := range w.foreignTo(i).all() {
-				if other := w.nodes[j]; !n.released && other.succeeds(n.cluster) {
+				if other := w.nodes[j]; other.succeeds(n.cluster) {
 					n.servedBeside |= only(int(other.cluster))
 				}
 			}
@@ -134,7 +140,7 @@ func (w world) replicated() world {
 func (w world) stopped(machines set) world {
 	for i := range machines.all() {
 		n := &w.nodes[i]
-		n.up, n.leftOver, n.ranLong, n.ledLately = false, false, false, false
+		n.up, n.leftOver = false, false
 	}
 	return w
 }
@@ -154,7 +160,7 @@ func (w world) with(i int, current, aside disk) world {
 func (w world) canonical() world {
 	rank := func(i int) (r uint64) {
 		n := w.nodes[i]
-		for _, flag := range [...]bool{n.up, n.far, n.waiting, n.retired, n.released, n.ranLong, n.ledLately, n.aside.retired, n.voters.has(i), n.wasReset, n.leftOver, n.servedBeside != 0} {
+		for _, flag := range [...]bool{n.up, n.far, n.waiting, n.retired, n.hasty, n.aside.retired, n.voters.has(i), n.wasReset, n.leftOver, n.servedBeside != 0} {
 			if r <<= 1; flag {
 				r++
 			}
@@ -216,7 +222,7 @@ func setOf(words string) (s set) {
 func (w *world) view(i int) View {
 	announcement := func(j int) discovery.Peer {
 		n := w.nodes[j]
-		p := discovery.Peer{NodeID: strconv.Itoa(j), ClusterID: clusterID(int(n.cluster)), Seed: true, Phase: n.phase(), Reset: n.wasReset && !n.released}
+		p := discovery.Peer{NodeID: strconv.Itoa(j), ClusterID: clusterID(int(n.cluster)), Seed: true, Phase: n.phase(), Reset: n.wasReset}
 		if j == i && n.leftOver {
 			p.Phase = 0
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/cluster/discovery"
 	"github.com/spoolraft/spoolraft/cluster/internal/meeting"
+	"github.com/spoolraft/spoolraft/cluster/internal/versions"
 	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/fsm"
 )
@@ -33,7 +34,7 @@ type verdict struct {
 //
 // The other nodes may already have bootstrapped a cluster that includes this node. This node recognizes
 // such a cluster by its id, which is derived from the ids of the initial members.
-func judge(self discovery.Peer, others []discovery.Peer) verdict {
+func judge(self discovery.Peer, others []discovery.Peer, floor fsm.Version) verdict {
 	others, why := meeting.View{Self: self, Peers: others}.Joinable()
 	if why != "" {
 		return verdict{why: why, warn: true}
@@ -61,7 +62,10 @@ func judge(self discovery.Peer, others []discovery.Peer) verdict {
 		return join(self, ids, clusters)
 	}
 	v := verdict{manual: self.Manual || slices.ContainsFunc(others, func(p discovery.Peer) bool { return p.Manual })}
+	old := slices.IndexFunc(others, func(p discovery.Peer) bool { return p.Knows < floor })
 	switch {
+	case old >= 0:
+		v.why, v.warn = versions.TooOld(others[old].NodeID), true
 	case len(ids) < self.Expect:
 		v.why = "waiting for more nodes"
 	case len(ids) > self.Expect:
@@ -112,8 +116,7 @@ func subsets(ids []member.ID, n int, yield func([]member.ID) bool) bool {
 	return pick(0)
 }
 
-// sharedBy returns the latest log version that all initial members support, or 0 if one of them reported
-// no version.
+// sharedBy returns the latest log version that all initial members support.
 func sharedBy(initialMembers []member.ID, self discovery.Peer, others []discovery.Peer) fsm.Version {
 	v := self.Knows
 	for _, p := range others {

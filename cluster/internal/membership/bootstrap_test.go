@@ -9,6 +9,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/internal/meeting"
 	"github.com/spoolraft/spoolraft/cluster/internal/peer"
 	"github.com/spoolraft/spoolraft/cluster/member"
+	"github.com/spoolraft/spoolraft/fsm"
 )
 
 func TestJudge(t *testing.T) {
@@ -31,6 +32,7 @@ func TestJudge(t *testing.T) {
 		{"one too many", []discovery.Peer{b, c, announced("d", nil)}, false, true},
 		{"another expectation", []discovery.Peer{b, announced("c", func(p *discovery.Peer) { p.Expect = 5 })}, false, true},
 		{"another version", []discovery.Peer{b, announced("c", func(p *discovery.Peer) { p.Version++ })}, false, true},
+		{"a release below the floor", []discovery.Peer{b, announced("c", func(p *discovery.Peer) { p.Knows = fsm.MinVersion - 1 })}, false, true},
 		{"a namesake", []discovery.Peer{b, namesake(func(*discovery.Peer) {})}, false, true},
 		{"bootstrapped by the others", []discovery.Peer{announced("b", bootstrapped), announced("c", bootstrapped)}, true, false},
 		{"bootstrapped by one, the other is still waiting", []discovery.Peer{announced("b", bootstrapped), c}, true, false},
@@ -42,7 +44,7 @@ func TestJudge(t *testing.T) {
 		{"bootstrapped, and another node is waiting", []discovery.Peer{announced("b", bootstrapped), c, announced("d", nil)}, true, false},
 	}
 	for _, tt := range tests {
-		v := judge(a, tt.others)
+		v := judge(a, tt.others, fsm.MinVersion)
 		if (len(v.initialMembers) > 0) != tt.bootstraps || v.warn != tt.warn || (!tt.bootstraps && v.why == "" && v.join == "") {
 			t.Errorf("%s: %+v", tt.name, v)
 		}
@@ -58,7 +60,7 @@ func TestJudge(t *testing.T) {
 // Five nodes start at once, and each expects a cluster of three. Different groups of three could bootstrap
 // separate clusters, so no node bootstraps.
 func TestTooManyNodesPreventBootstrap(t *testing.T) {
-	v := judge(announced("a", nil), []discovery.Peer{announced("b", nil), announced("c", nil), announced("d", nil), announced("e", nil)})
+	v := judge(announced("a", nil), []discovery.Peer{announced("b", nil), announced("c", nil), announced("d", nil), announced("e", nil)}, fsm.MinVersion)
 	if v.initialMembers != nil || !v.warn || !strings.Contains(v.why, "--expect 5") {
 		t.Errorf("%+v", v)
 	}
@@ -94,16 +96,16 @@ func TestRelevantPeers(t *testing.T) {
 func TestAnEmptyNodeIgnoresWaitingData(t *testing.T) {
 	self := discovery.Peer{NodeID: "a", InstanceID: "1", Expect: 2}
 	waiting := discovery.Peer{NodeID: "b", ClusterID: "new", HasState: true, Seed: true, Phase: discovery.Waiting}
-	if v := judge(self, []discovery.Peer{waiting, {NodeID: "c", Expect: 2}}); v.why == "" || v.join != "" {
+	if v := judge(self, []discovery.Peer{waiting, {NodeID: "c", Expect: 2}}, fsm.MinVersion); v.why == "" || v.join != "" {
 		t.Errorf("beside another empty node: %+v", v)
 	}
-	if v := judge(self, []discovery.Peer{waiting, {NodeID: "c", ClusterID: "old", HasState: true, Seed: true}}); v.join != "old" {
+	if v := judge(self, []discovery.Peer{waiting, {NodeID: "c", ClusterID: "old", HasState: true, Seed: true}}, fsm.MinVersion); v.join != "old" {
 		t.Errorf("beside a running cluster: %+v", v)
 	}
 }
 
 func announced(id string, change func(*discovery.Peer)) discovery.Peer {
-	p := discovery.Peer{NodeID: id, InstanceID: strings.Repeat(id, 16)[:16], Expect: 3, Version: peer.ProtocolVersion}
+	p := discovery.Peer{NodeID: id, InstanceID: strings.Repeat(id, 16)[:16], Expect: 3, Version: peer.ProtocolVersion, Knows: fsm.LastVersion}
 	if change != nil {
 		change(&p)
 	}

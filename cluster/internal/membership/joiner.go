@@ -2,7 +2,6 @@ package membership
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"log/slog"
 	"slices"
@@ -43,6 +42,8 @@ type JoinResponse struct {
 	Why     string     // why the joining node is not a member yet
 	Warn    bool       // whether an operator must act
 	Lapse   mesh.Lapse `json:",omitempty"` // set if the joining node's data directory is an outdated copy, or a copy of one that another process uses
+
+	belowFloor bool // whether the member serves below this node's floor, so that this node has not sent its request
 }
 
 // JoinerConfig holds what a [Joiner] needs from its node.
@@ -53,6 +54,7 @@ type JoinerConfig struct {
 	Dialer    *peer.Dialer
 	Life      *lifecycle.Lifecycle
 	Log       *slog.Logger
+	Floor     fsm.Version // the lowest log version at which this node serves
 
 	Announcement func() discovery.Peer // returns what this node publishes through discovery
 	Requested    func() bool           // reports whether an operator is asking this node to bootstrap a cluster
@@ -99,7 +101,7 @@ func (j *Joiner) findCluster() error {
 	var initialMembers []member.ID
 	for {
 		self, peers := j.cfg.Announcement(), j.cfg.Discovery.Peers()
-		v := judge(self, peers)
+		v := judge(self, peers, j.cfg.Floor)
 		if v.manual && !j.cfg.Requested() {
 			v = verdict{why: notRequested, warn: true}
 		}
@@ -114,7 +116,7 @@ func (j *Joiner) findCluster() error {
 		}
 		if len(v.initialMembers) > 0 && (self.Expect == 1 || slices.Equal(v.initialMembers, initialMembers)) {
 			response := j.request(member.ClusterOf(v.initialMembers), false) // The cluster may already exist. If so, its members can report that this node's data directory was restored from an earlier copy.
-			if response.Lapse == mesh.LapseNone {
+			if response.Lapse == mesh.LapseNone && !response.belowFloor {
 				return j.bootstrap(v.initialMembers, sharedBy(v.initialMembers, self, peers))
 			}
 			j.report(notJoined+response.Why, response.Warn)
@@ -134,9 +136,7 @@ func (j *Joiner) bootstrap(initialMembers []member.ID, v fsm.Version) error {
 	cluster := member.ClusterOf(initialMembers)
 	err := j.cfg.Identity.Update(func(id *storage.Identity) {
 		id.ClusterID, id.Founders = cluster, initialMembers
-		if v > fsm.BaseVersion {
-			id.Format, id.LogVersion = storage.LastFormat, v
-		}
+		id.Format, id.LogVersion = storage.LastFormat, v
 	})
 	if err != nil {
 		return err
@@ -155,7 +155,11 @@ func (j *Joiner) join(cluster string) error {
 			replaces = p.Replaces
 		}
 	}
-	if err := j.cfg.Identity.Update(func(id *storage.Identity) { id.ClusterID, id.Joining, id.Replaces = cluster, true, replaces }); err != nil {
+	err := j.cfg.Identity.Update(func(id *storage.Identity) {
+		id.ClusterID, id.Joining, id.Replaces = cluster, true, replaces
+		id.Format, id.LogVersion = storage.LastFormat, j.cfg.Floor
+	})
+	if err != nil {
 		return err
 	}
 	j.cfg.Log.Info("joining the cluster", "cluster", cluster)
@@ -204,84 +208,4 @@ func (j *Joiner) report(why string, warn bool) {
 		level = slog.LevelWarn
 	}
 	j.cfg.Log.Log(context.Background(), level, why, "expect", j.cfg.Announcement().Expect, "peers", len(j.cfg.Discovery.Peers()))
-}
-
-// request sends a join request to the discovered members in turn, and follows their redirects to the
-// leader. It returns as soon as the leader responds, or as soon as a member rejects this node's data
-// directory as an outdated or cloned copy. It returns such a rejection even if other members have accepted
-// the node.
-func (j *Joiner) request(cluster string, running bool) (best JoinResponse) {
-	self := j.cfg.Announcement()
-	self.ClusterID, self.HasState = cluster, running
-	best.Why = noResponse
-	var ask []member.ID
-	for _, p := range j.cfg.Discovery.Peers() {
-		if p.ClusterID == cluster && p.ID() != j.cfg.Raft.Self() {
-			ask = append(ask, p.ID())
-		}
-	}
-	asked := make(map[member.ID]bool)
-	for len(ask) > 0 {
-		to := ask[0]
-		ask = ask[1:]
-		if asked[to] {
-			continue
-		}
-		asked[to] = true
-		response, err := j.requestOf(to, JoinRequest{self, running, self.Knows})
-		switch {
-		case err != nil:
-			j.cfg.Log.Debug("a member did not respond", "peer", to, "error", err)
-			if problem := peer.CertificateProblem(self.NodeID, to.Node(), err); problem != "" && best.Why == noResponse {
-				best.Why, best.Warn = problem, true
-			}
-			continue
-		case response.Leader == to || response.Lapse != mesh.LapseNone:
-			return response
-		case response.Leader != "":
-			ask = append([]member.ID{response.Leader}, ask...)
-		}
-		if !best.Welcome {
-			best = response
-		}
-	}
-	return best
-}
-
-func (j *Joiner) requestOf(to member.ID, r JoinRequest) (JoinResponse, error) {
-	doc, err := json.Marshal(r)
-	if err != nil {
-		return JoinResponse{}, err
-	}
-	conn, err := j.cfg.Dialer.Dial(r.ClusterID, peer.KindLink, to, mesh.DialTimeout)
-	if err != nil {
-		return JoinResponse{}, err
-	}
-	l := peer.NewLink(to, conn)
-	defer l.Close()
-	type reply struct {
-		response JoinResponse
-		err      error
-	}
-	done := make(chan reply, 1)
-	l.Request(peer.FrameJoin, doc, func(f peer.Frame, err error) bool {
-		p := reply{err: err}
-		switch {
-		case err != nil:
-		case f.Type != peer.FrameJoinAnswer:
-			p.err = peer.ErrBadFrame
-		default:
-			p.err = json.Unmarshal(f.Payload, &p.response)
-		}
-		done <- p
-		return true
-	})
-	select {
-	case p := <-done:
-		return p.response, p.err
-	case <-time.After(joinTimeout):
-		return JoinResponse{}, errors.New("the request timed out")
-	case <-j.cfg.Life.Tasks().Stopping():
-		return JoinResponse{}, lifecycle.ErrClosing
-	}
 }

@@ -217,7 +217,7 @@ func (m *Manager) Admit(a JoinRequest) JoinResponse {
 		response.Welcome, response.Why = true, "waiting for the leader's log"
 	case a.Version != peer.ProtocolVersion:
 		response.Why, response.Warn = "it uses another version of the peer protocol than this node", true
-	case mesh.VersionOf(a.LastOp) < m.cfg.Versions.LogVersion():
+	case a.LastOp < m.cfg.Versions.LogVersion():
 		response.Why, response.Warn = "its version cannot read the cluster's log: start it with the version of the other nodes", true
 	case why != "":
 		response.Why, response.Warn = why, warn

@@ -39,7 +39,7 @@ const (
 )
 
 // Lapse says why the stale-copy check rejected a process. It is sent in pongs and in responses to join
-// requests. Earlier releases use the same numbers, so the numbers must not change.
+// requests. The numbers are part of the peer protocol.
 type Lapse uint8
 
 // These are the reasons for which a process may be forbidden to act as a member: none, its data directory
@@ -61,7 +61,7 @@ type CopyStatus struct {
 
 	Probe     bool  `json:",omitempty"` // In a ping: the sender wants only the receiver's status, and does not ask to be accepted as a member.
 	Lapse     Lapse `json:",omitempty"` // In a pong: why the receiver of the ping does not accept its sender as a member.
-	Undecided bool  `json:",omitempty"` // In a pong: there is no verdict yet (stalecopy.Wait). Earlier releases treat this as acceptance.
+	Undecided bool  `json:",omitempty"` // In a pong: there is no verdict yet (stalecopy.Wait).
 }
 
 // Status returns the [CopyStatus] for this node's ping or pong. If this node knows a leader, Status also
@@ -104,7 +104,7 @@ func (s *CopyStatus) verdict() stalecopy.Verdict {
 }
 
 // start returns the start number, which tells the reporting process apart from other processes of the same
-// member. It returns 0 for a process of the first release, which does not report that number.
+// member. It returns 0 if the data directory has never been able to record a start.
 func (s *CopyStatus) start() int64 {
 	if len(s.Starts) == 0 {
 		return 0
@@ -113,14 +113,10 @@ func (s *CopyStatus) start() int64 {
 }
 
 func (v *Status) report(id member.ID) stalecopy.Report {
-	r := stalecopy.Report{
+	return stalecopy.Report{
 		Member: id, Start: v.start(), Starts: v.Starts, Standing: v.Standing, HasLeader: v.HasLeader,
 		Base: v.Base, Last: v.Last, Applied: v.Applied, Memory: v.Memory,
 	}
-	if v.Standing == stalecopy.Unreported {
-		r.Base = v.Last
-	}
-	return r
 }
 
 // IsAccepted reports whether the status v comes from the process that this node already allows to act as

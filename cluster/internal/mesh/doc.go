@@ -10,7 +10,7 @@
 //   - A member's [View] comes from its current link, and is dropped when the member cannot be dialed
 //     again.
 //   - The mesh never changes the membership. An unreachable member stays a member.
-//   - The JSON field names of [Status] never change, because released versions read them.
+//   - The JSON field names of [Status] never change, because the previous release reads them.
 //
 // DESIGN.md gives the reasons.
 package mesh

@@ -33,6 +33,8 @@ type Config struct {
 	Restarted bool   // whether the data directory had Raft state when this process started
 	BaseIndex uint64 // the last log index when this process started
 
+	Floor fsm.Version // the log version that a peer must support to get a link
+
 	PingInterval time.Duration
 	PeerTimeout  time.Duration // how long a link may be silent before it is closed
 	GoneAfter    time.Duration // how long a member may be silent before it counts as missing
@@ -76,13 +78,10 @@ type Contact struct {
 	Heard   time.Time   // when the member last sent anything
 	since   time.Time   // when this node first saw the member in the configuration
 	Knows   fsm.Version // the latest log version that the member reported supporting, or 0
-	Version string      // the release that the member last reported running, or ""
-	Partial bool        // whether the member last reported that it still has to fetch payloads for an incomplete file
 	Failure error       // the error of the last dial
 
 	ManualUpgrade bool // the member's last [Status.ManualUpgrade]
 
-	pinged     time.Time // when the member's last ping arrived
 	calledBack time.Time // when [Mesh.CallBack] last dialed the member
 	roundTrips roundTrips
 	trials     trials
@@ -133,14 +132,14 @@ func (m *Mesh) Responds(id member.ID) bool {
 	return l != nil && l.Silence() < 2*m.cfg.PingInterval
 }
 
-// IsPingedBy reports whether a member's own link to this node works.
-func (m *Mesh) IsPingedBy(id member.ID) bool {
-	return time.Since(m.Contact(id).pinged) < m.cfg.PeerTimeout
-}
-
 // Missing returns the members that have been unreachable for a while.
 func (m *Mesh) Missing() []member.ID {
 	return slices.DeleteFunc(m.cfg.Raft.Peers(), func(id member.ID) bool { return m.Alive(id) || m.Silence(id) <= m.cfg.GoneAfter })
+}
+
+// TooOld returns the members whose last dial has ended with [ErrTooOld].
+func (m *Mesh) TooOld() []member.ID {
+	return slices.DeleteFunc(m.cfg.Raft.Peers(), func(id member.ID) bool { return !errors.Is(m.Contact(id).Failure, ErrTooOld) })
 }
 
 // PingAll sends this node's status to every linked member at once.
@@ -270,6 +269,9 @@ func (m *Mesh) find(id member.ID) (l *peer.Link, v View, failure error) {
 
 var errNoPong = errors.New("it did not respond to a ping in time")
 
+// ErrTooOld ends the link to a peer that does not support [Config.Floor]. No other code ever meets such a peer.
+var ErrTooOld = errors.New("its release is too old to run beside this one")
+
 // open opens a link to the process at an address and waits for its response to a ping.
 func (m *Mesh) open(id member.ID, address string, ping Status, timeout time.Duration) (*peer.Link, View, error) {
 	conn, err := m.cfg.Dialer.DialAddress(address, peer.KindLink, id, DialTimeout)
@@ -290,6 +292,9 @@ func (m *Mesh) open(id member.ID, address string, ping Status, timeout time.Dura
 	case <-m.cfg.Tasks.Stopping():
 		a.err = lifecycle.ErrClosing
 	}
+	if a.err == nil && a.view.Knows < m.cfg.Floor {
+		a.err = ErrTooOld
+	}
 	if a.err != nil {
 		l.Close()
 		return nil, View{}, fmt.Errorf("%s: %w", id, a.err)
@@ -302,11 +307,8 @@ func (m *Mesh) SetView(id member.ID, v View) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	c := m.contacts[id]
-	c.View, c.Heard, c.Knows, c.Partial = &v, v.At, VersionOf(v.Knows), v.PartialPayloads
-	c.Version, c.ManualUpgrade, c.roundTrips = v.Version, v.ManualUpgrade, c.roundTrips.with(v.RTT)
-	if !v.Health.Measured() {
-		c.trials.failed = 0 // After a rollback to an earlier release, no trial would ever clear the failures.
-	}
+	c.View, c.Heard, c.Knows = &v, v.At, v.Knows
+	c.ManualUpgrade, c.roundTrips = v.ManualUpgrade, c.roundTrips.with(v.RTT)
 	m.contacts[id] = c
 }
 
@@ -316,8 +318,7 @@ func (m *Mesh) OnPing(id member.ID, v *Status) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	c := m.contacts[id]
-	c.Heard, c.Knows = time.Now(), VersionOf(v.Knows)
-	c.pinged = c.Heard
+	c.Heard, c.Knows = time.Now(), v.Knows
 	if c.View != nil {
 		now := *c.View
 		now.Resources = v.Resources

@@ -33,6 +33,7 @@ type Status struct {
 	PayloadStatus
 
 	Knows     fsm.Version    `json:"LastOp,omitempty"` // the latest log version that the sender supports
+	Floor     fsm.Version    `json:",omitempty"`       // the earliest log version at which the sender serves, or 0 if it serves at any
 	Noted     fsm.Version    `json:",omitempty"`       // the log version that the sender's data directory records
 	Adopted   fsm.Version    `json:",omitempty"`       // the log version that the cluster has switched to, according to the sender's state
 	LastFrame peer.FrameType `json:",omitempty"`       // the highest type of peer request or response that the sender supports
@@ -42,6 +43,9 @@ type Status struct {
 	Gossip    string         `json:",omitempty"`
 	Note      string         `json:",omitempty"` // a short text that the sender shares with the other members; see Config.Note in package cluster
 }
+
+// ServesBelow reports whether the sender keeps its cluster running at a log version before floor.
+func (v *Status) ServesBelow(floor fsm.Version) bool { return max(v.Floor, v.Noted) < floor }
 
 func (v *Status) process() peer.Process {
 	return peer.Process{Started: v.start(), LastFrame: v.LastFrame, LogVersion: v.Knows}
@@ -67,21 +71,6 @@ type PayloadStatus struct {
 	PartialPayloads     bool  `json:",omitempty"`
 	UnavailablePayloads int   `json:",omitempty"`
 	RepairFails         bool  `json:",omitempty"` // whether the node has payloads that it can neither read nor replace
-
-	Stranded *StrandedVoter `json:",omitempty"` // a voter that the leader cannot bring up to date; used only in the leader's status
-}
-
-// StrandedVoter is a voter that the leader cannot bring up to date. The voter runs an earlier release and
-// needs a snapshot that includes every payload, but the leader has a payload that it cannot read.
-type StrandedVoter struct {
-	Name        string
-	StopsWrites bool `json:",omitempty"` // whether writes stop, because the other voters are too few for a quorum
-}
-
-// String describes the problem and its remedy to an operator.
-func (v StrandedVoter) String() string {
-	return v.Name + " runs an earlier release and needs a snapshot, but the leader lacks a payload, and a snapshot without it could make " +
-		v.Name + " discard the last good copy. Upgrade " + v.Name + ", or bring back a node that has the payload"
 }
 
 // View is a peer's last status, with what this node derives from it.
@@ -110,13 +99,6 @@ func (v *View) LogTime() time.Time {
 	return time.UnixMilli(v.LogTimeMs).Add(v.RTT/2 + time.Since(v.At))
 }
 
-// FirstVersion is the log version of the first release, whose nodes do not report a version.
-const FirstVersion = fsm.Version(fsm.OpReceiveMany)
-
-// VersionOf returns the latest log version that a node supports, given the version that it reported. A
-// node that reported none supports [FirstVersion].
-func VersionOf(reported fsm.Version) fsm.Version { return max(reported, FirstVersion) }
-
 // SupportsVersion reports whether the process at the other end of a link supports the log version v. If
 // so, it also understands the queries and administrative requests that v introduced.
-func SupportsVersion(l *peer.Link, v fsm.Version) bool { return v <= VersionOf(l.Process().LogVersion) }
+func SupportsVersion(l *peer.Link, v fsm.Version) bool { return v <= l.Process().LogVersion }

@@ -35,7 +35,7 @@ func (m *Mesh) startTrial(id member.ID) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	c := m.contacts[id]
-	if m.stopped || c.trials.running || time.Since(c.trials.passed) < health.TrialInterval || c.View == nil || !c.View.Health.Measured() {
+	if m.stopped || c.trials.running || time.Since(c.trials.passed) < health.TrialInterval || c.View == nil {
 		return
 	}
 	c.trials.running = true

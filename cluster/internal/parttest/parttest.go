@@ -50,7 +50,7 @@ func New(t testing.TB, onResults func(*raft.Log, *replica.Applied)) *Node {
 	}
 	n := &Node{Log: slog.New(slog.DiscardHandler)}
 	n.Life, n.Raft = lifecycle.New(n.Log, func() {}), raftview.New(Self, &n.instance)
-	id := storage.Identity{Format: storage.FirstFormat, NodeID: Self.Node(), InstanceID: Self.Instance(), ClusterID: "test"}
+	id := storage.Identity{Format: storage.LastFormat, LogVersion: fsm.MinVersion, NodeID: Self.Node(), InstanceID: Self.Instance(), ClusterID: "test"}
 	n.Identity = raftview.NewIdentity(func(id *storage.Identity) error { return id.Save(dir) }, id, n.Life, n.Log)
 	n.Replica = replica.New(replica.Config{
 		DataDir: dir, Payloads: payloads, Log: n.Log, ClusterID: n.Identity.ClusterID, Clock: time.Now,

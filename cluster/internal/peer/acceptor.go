@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"net"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -41,7 +40,6 @@ type Acceptor struct {
 	stop       chan struct{}
 	done       sync.WaitGroup
 	warned     throttle.Log
-	lastAccept atomic.Pointer[time.Time]
 
 	mu    sync.Mutex
 	conns map[net.Conn]struct{} // connections that are still in their handshake or preamble
@@ -64,12 +62,6 @@ func (a *Acceptor) Start(ln net.Listener) {
 // Addr returns the address of the peer port.
 func (a *Acceptor) Addr() net.Addr { return a.ln.Addr() }
 
-// AcceptedWithin reports whether a new connection has recently reached the port, whatever became of it.
-func (a *Acceptor) AcceptedWithin(d time.Duration) bool {
-	last := a.lastAccept.Load()
-	return last != nil && time.Since(*last) < d
-}
-
 func (a *Acceptor) accept() {
 	for {
 		conn, err := a.ln.Accept()
@@ -85,7 +77,6 @@ func (a *Acceptor) accept() {
 				return
 			}
 		}
-		a.lastAccept.Store(new(time.Now()))
 		select {
 		case a.handshakes <- struct{}{}:
 			a.done.Go(func() { a.handle(conn) })

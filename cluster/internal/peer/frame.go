@@ -38,9 +38,6 @@ const (
 
 	// LastFrameType is the highest type that this version knows.
 	LastFrameType = FrameKeyedWait
-	// lastOriginalFrameType is the highest type of the first release, whose nodes do not report which frame
-	// types they support.
-	lastOriginalFrameType = FrameAdminAnswer
 )
 
 // ChunkBytes is the approximate size of the parts of a long response.

@@ -17,9 +17,8 @@ const maxSnapshotPause = 10 * time.Second
 var errLossy = errors.New("large packets to the member get lost")
 
 // InstallSnapshot implements raft.Transport. A stored snapshot refers to this node's payload files, which
-// the peer does not have. If possible, the peer gets an outline, which is the snapshot without those
-// payloads, and fetches the payloads afterwards. Otherwise the peer gets a snapshot that includes the
-// payloads.
+// the peer does not have. The peer gets an outline, which is the snapshot without those
+// payloads, and fetches the payloads afterwards.
 func (t *Transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	// A member cannot vote while it waits for a snapshot, so it gets none that would be in vain.
 	if !t.replicates(id, args.Term) {
@@ -36,11 +35,7 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, arg
 	if !ok {
 		return t.pools.to(id).InstallSnapshot(id, to, args, resp, data)
 	}
-	open := stored.Whole
-	if t.config.MayOutline(member.ID(id)) {
-		open = stored.Outline
-	}
-	stream, bytes, err := open()
+	stream, bytes, err := stored.Outline()
 	if err != nil {
 		return err
 	}

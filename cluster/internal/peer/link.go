@@ -119,9 +119,7 @@ func (l *Link) Process() Process {
 }
 
 // Supports reports whether the peer is known to understand a frame type.
-func (l *Link) Supports(typ FrameType) bool {
-	return typ <= max(lastOriginalFrameType, l.Process().LastFrame)
-}
+func (l *Link) Supports(typ FrameType) bool { return typ <= l.Process().LastFrame }
 
 // Cancel cancels a long poll. It calls [Link.Abandon], and also asks the peer to end the poll.
 func (l *Link) Cancel(id uint64) {

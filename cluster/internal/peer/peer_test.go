@@ -109,9 +109,6 @@ func (w writes) Write(b []byte) (int, error) {
 
 func TestLinkSupportsOnlyReportedFrameTypes(t *testing.T) {
 	l := new(Link)
-	if !l.Supports(lastOriginalFrameType) || l.Supports(lastOriginalFrameType+1) {
-		t.Error("a peer that reported nothing must get only the frames of the first release")
-	}
 	l.SetProcess(Process{LastFrame: LastFrameType})
 	if !l.Supports(LastFrameType) || l.Supports(LastFrameType+1) {
 		t.Error("a peer must get exactly the frames that it reported")

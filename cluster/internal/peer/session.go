@@ -53,7 +53,7 @@ func (s *Session) Serve(handle func(Frame) error, timeout time.Duration) {
 
 // requestReader reads a session's connection, and keeps both ends from taking a slow transfer for silence.
 // The peer's pings wait behind its long requests, so requestReader sends pongs unasked while bytes arrive.
-// They have the id 0, which no request has, so every release discards them.
+// They have the id 0, which no request has, so the peer discards them.
 type requestReader struct {
 	session *Session
 	timeout time.Duration

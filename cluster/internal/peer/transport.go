@@ -39,8 +39,6 @@ type TransportConfig struct {
 	// NeedsSnapshot reports whether a member that has rejected an AppendEntries request should get the
 	// snapshot instead of earlier entries.
 	NeedsSnapshot func(member.ID) bool
-	// MayOutline reports whether this node may send a member a snapshot without its payloads.
-	MayOutline func(member.ID) bool
 	// Lossy reports whether large requests to a member are known to get lost.
 	Lossy func(member.ID) bool
 	// Installing reports whether a member says that it is receiving or restoring a snapshot.

@@ -35,7 +35,6 @@ type BatcherConfig struct {
 	Raft        func() *raft.Raft    // returns nil until Raft runs
 	CommitIndex func() uint64        // returns Raft's commit index
 	NowMs       func() int64         // returns log time
-	MayOverlap  func() bool          // reports whether the cluster's log version allows several entries in flight
 	RoundTrip   func() time.Duration // returns the round-trip time to a quorum
 
 	CheckDisk    func() error             // returns an error if the disk is full; [ErrDiskFull] stops only commands that store data
@@ -228,10 +227,7 @@ func (b *Batcher) propose(p *proposal) {
 	b.mu.Lock()
 	p.stampMs = b.stamp()
 	b.mu.Unlock()
-	var tickets []byte
-	if b.cfg.MayOverlap() {
-		tickets = encodeTickets(ticketsOf(p.items))
-	}
+	tickets := encodeTickets(ticketsOf(p.items))
 	// Allocate a new buffer for each entry, because Raft and the state machine keep the entry's bytes.
 	data := appendCommands(fsm.AppendBatchTime(make([]byte, 0, encodedBytes(p.items)), p.stampMs), p.items)
 	p.entry.Store(&data[0])
@@ -266,7 +262,7 @@ func (b *Batcher) enter(r *raft.Raft, entry raft.Log) raft.ApplyFuture {
 	resume := fsm.Command{Op: fsm.OpResume, AtMs: b.lateMs}
 	b.lateMs = 0
 	b.mu.Unlock()
-	if resume.AtMs != 0 && b.cfg.CheckVersion(&resume) == nil {
+	if resume.AtMs != 0 {
 		r.Apply(fsm.AppendBatch(nil, fsm.Batch{Commands: []fsm.Command{resume}}), enqueueTimeout)
 	}
 	return r.ApplyLog(entry, enqueueTimeout)
@@ -388,10 +384,10 @@ func (b *Batcher) Apply(cmds ...fsm.Command) (*replica.Applied, error) {
 	return b.commit(fsm.AppendBatch(nil, fsm.Batch{NowMs: stampMs, Commands: cmds}))
 }
 
-// CatchUp proposes an empty entry and waits until it and all earlier entries are applied. The
-// entry does not change log time.
-func (b *Batcher) CatchUp() (*replica.Applied, error) {
-	return b.commit(fsm.AppendBatch(nil, fsm.Batch{}))
+// CatchUp proposes an entry and waits until it and all earlier entries are applied. The entry does not
+// change log time. It may be empty, and its commands must need no version above the floor.
+func (b *Batcher) CatchUp(cmds ...fsm.Command) (*replica.Applied, error) {
+	return b.commit(fsm.AppendBatch(nil, fsm.Batch{Commands: cmds}))
 }
 
 func (b *Batcher) commit(entry []byte) (*replica.Applied, error) {

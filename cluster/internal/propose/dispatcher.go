@@ -18,7 +18,6 @@ type DispatcherConfig struct {
 	Requests   *lifecycle.Requests
 	LeaderWait time.Duration // how long a command waits for a leader before it is refused
 
-	Rules     func() fsm.Version     // returns the log version that the cluster has adopted
 	CopyBytes func(*fsm.Command) int // estimates what the leader will pass to [Item.Charge] for a publish
 
 	// Offer hands items on to be proposed, or refuses them. On the leader they go to the admission package,
@@ -63,9 +62,6 @@ func (d *Dispatcher) doPart(ctx context.Context, cmds []fsm.Command) []fsm.Outco
 // the bundle was rejected as a whole, for example because one of its keys is in flight. None of the
 // commands has then been applied, and the caller must propose them separately.
 func (d *Dispatcher) doBundled(ctx context.Context, cmds []fsm.Command) ([]fsm.Outcome, bool) {
-	if d.cfg.Rules() < fsm.Bundles {
-		return nil, false
-	}
 	bundle, ok := fsm.Bundled(cmds, MaxBatchBytes)
 	if !ok {
 		return nil, false
@@ -94,10 +90,8 @@ func (d *Dispatcher) doBundled(ctx context.Context, cmds []fsm.Command) ([]fsm.O
 // and those that got [fsm.CodeCatchingUp].
 func (d *Dispatcher) dispatch(ctx context.Context, c *call) {
 	items := c.begin()
-	if d.cfg.Rules() >= fsm.Compression {
-		for _, i := range items {
-			i.cmd = i.cmd.Compressed()
-		}
+	for _, i := range items {
+		i.cmd = i.cmd.Compressed()
 	}
 	again, holder := raftview.NewBackoff(), permit.Of(ctx)
 	for begun := time.Now(); len(items) > 0; {

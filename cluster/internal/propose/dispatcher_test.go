@@ -2,6 +2,7 @@ package propose
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/cluster/internal/parttest"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/filler"
 )
 
 func TestOnlyACommandThatIsInNoLogIsOfferedAgain(t *testing.T) {
@@ -18,7 +20,7 @@ func TestOnlyACommandThatIsInNoLogIsOfferedAgain(t *testing.T) {
 	for first, want := range map[error]int{fsm.ErrNoLeader: 2, ErrBusy: 1, Unknown("the link broke"): 1} {
 		offers := 0
 		d := NewDispatcher(DispatcherConfig{
-			Raft: n.Raft, Requests: n.Life.Requests(), LeaderWait: time.Hour, Rules: func() fsm.Version { return fsm.Bundles },
+			Raft: n.Raft, Requests: n.Life.Requests(), LeaderWait: time.Hour,
 			Offer: func(_ context.Context, items []*Item) {
 				if offers++; offers == 1 {
 					items[0].Refuse(first)
@@ -42,10 +44,10 @@ func TestABatchLargerThanTheQueueIsAppliedInOrder(t *testing.T) {
 	var want, applied []int
 	for i := range 20 {
 		size := []int{MaxBatchBytes * 3 / 10, i}[i%2] + i
-		cmds, want = append(cmds, keyed("q", strconv.Itoa(i), strings.Repeat("x", size))), append(want, size)
+		cmds, want = append(cmds, keyed("q", strconv.Itoa(i), filler.Text(size))), append(want, size)
 	}
 	d := NewDispatcher(DispatcherConfig{
-		Raft: n.Raft, Requests: n.Life.Requests(), LeaderWait: time.Hour, Rules: func() fsm.Version { return fsm.Bundles },
+		Raft: n.Raft, Requests: n.Life.Requests(), LeaderWait: time.Hour,
 		Offer: func(_ context.Context, items []*Item) {
 			b.Submit(items...)
 			clear(items) // Offer may overwrite the slice.
@@ -103,7 +105,7 @@ func TestTheRestOfALargeBatch(t *testing.T) {
 				errs := map[byte]error{'b': ErrBusy, 'n': fsm.ErrNoLeader, 'u': fsm.ErrUnknown}
 				d := NewDispatcher(DispatcherConfig{
 					Raft: n.Raft, Requests: n.Life.Requests(), LeaderWait: tc.leaderWait,
-					Rules: func() fsm.Version { return fsm.Bundles - 1 }, Explain: func(err error) error { return err },
+					Explain: func(err error) error { return err },
 					Offer: func(_ context.Context, items []*Item) {
 						if len(rounds) == 0 || len(items) != len(rounds[0]) {
 							t.Fatalf("%d items were offered, and the remaining rounds are %q", len(items), rounds)
@@ -121,7 +123,11 @@ func TestTheRestOfALargeBatch(t *testing.T) {
 				})
 				ctx, cancel := context.WithTimeout(t.Context(), tc.timeout)
 				defer cancel()
-				for slot, out := range d.DoAll(ctx, slices.Repeat([]fsm.Command{keyed("q", "k", "")}, len(tc.want))) {
+				var sends []fsm.Command
+				for i := range len(tc.want) {
+					sends = append(sends, keyed(fmt.Sprint("q", i), "k", "")) // Sends to different queues form no bundle.
+				}
+				for slot, out := range d.DoAll(ctx, sends) {
 					if want := errs[tc.want[slot]]; out.Err != want {
 						t.Errorf("send %d ended with %v, want %v", slot, out.Err, want)
 					}
@@ -134,7 +140,7 @@ func TestTheRestOfALargeBatch(t *testing.T) {
 func TestAMalformedCommandDoesNotPreventARetry(t *testing.T) {
 	n, offers := parttest.New(t, nil), 0
 	d := NewDispatcher(DispatcherConfig{
-		Raft: n.Raft, Requests: n.Life.Requests(), LeaderWait: time.Hour, Rules: func() fsm.Version { return fsm.Bundles - 1 },
+		Raft: n.Raft, Requests: n.Life.Requests(), LeaderWait: time.Hour,
 		Offer: func(_ context.Context, items []*Item) {
 			if offers++; offers == 1 {
 				RefuseAll(items, fsm.ErrNoLeader)
@@ -159,7 +165,7 @@ func TestABundleWithAKeyInFlightIsOfferedAsSingleSends(t *testing.T) {
 	inFlight := b.queue.take().items[0]
 	var proposed []fsm.Op
 	d := NewDispatcher(DispatcherConfig{
-		Raft: n.Raft, Requests: n.Life.Requests(), LeaderWait: time.Hour, Rules: func() fsm.Version { return fsm.Bundles },
+		Raft: n.Raft, Requests: n.Life.Requests(), LeaderWait: time.Hour,
 		Offer: func(_ context.Context, items []*Item) {
 			b.Submit(items...)
 			for _, i := range b.queue.take().items {
@@ -207,7 +213,7 @@ func TestTheKeysOfABundleAreInFlight(t *testing.T) {
 func TestABundleThatFailedIsNotOfferedAgain(t *testing.T) {
 	n, offers, broken := parttest.New(t, nil), 0, Unknown("the link broke")
 	d := NewDispatcher(DispatcherConfig{
-		Raft: n.Raft, Requests: n.Life.Requests(), LeaderWait: time.Hour, Rules: func() fsm.Version { return fsm.Bundles },
+		Raft: n.Raft, Requests: n.Life.Requests(), LeaderWait: time.Hour,
 		Offer: func(_ context.Context, items []*Item) { offers++; RefuseAll(items, broken) },
 	})
 	outs := d.DoAll(t.Context(), []fsm.Command{keyed("q", "a", ""), keyed("q", "b", "")})
@@ -221,7 +227,7 @@ func TestACommandIsRepeatedWhileTheMachineCatchesUp(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			n, attempts := parttest.New(t, nil), 0
 			d := NewDispatcher(DispatcherConfig{
-				Raft: n.Raft, Requests: n.Life.Requests(), LeaderWait: time.Second, Rules: func() fsm.Version { return fsm.LastVersion },
+				Raft: n.Raft, Requests: n.Life.Requests(), LeaderWait: time.Second,
 				Offer: func(_ context.Context, items []*Item) {
 					time.Sleep(time.Second)
 					if attempts++; attempts < attemptsNeeded {

@@ -81,13 +81,9 @@ const (
 	outcomeFirstCause outcomeCode = 4
 )
 
-// refusalCauses lists the errors that a leader can report as the cause of a refusal, if the follower
-// supports log version [ExplainedRefusals]. The order of the list is part of the peer protocol.
+// refusalCauses lists the errors that a leader can report as the cause of a refusal.
+// The order of the list is part of the peer protocol.
 var refusalCauses = [...]error{ErrBusy, ErrDiskFull, ErrClocks, ErrCritical}
-
-// ExplainedRefusals is the first log version at which a follower can decode why the leader refused a
-// forwarded command.
-const ExplainedRefusals fsm.Version = 28
 
 func codeOf(err error) outcomeCode {
 	switch {

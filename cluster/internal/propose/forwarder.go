@@ -198,11 +198,8 @@ func (f *Forwarder) OnLeaderChanged() {
 
 func (f *Forwarder) send(l *peer.Link, fr *sentFrame) {
 	f.sent(fr.commands)
-	if fsm.Version(l.Process().LogVersion) < fsm.Permits {
-		DropPermits(fr.items)
-	}
 	typ := peer.FramePropose
-	if ts := tracesOf(fr.items); ts != nil && l.Supports(peer.FrameTracedPropose) {
+	if ts := tracesOf(fr.items); ts != nil {
 		typ, fr.payload = peer.FrameTracedPropose, appendTraces(nil, ts)
 	}
 	fr.payload = appendProposal(fr.payload, fr.items)

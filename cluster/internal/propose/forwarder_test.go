@@ -103,9 +103,7 @@ func TestASlowLinkGetsMoreFrames(t *testing.T) {
 	}
 }
 
-// If the leader is too old to support traces, a follower forwards a traced command without the span
-// context.
-func TestTracesGoOnlyToLeadersThatSupportThem(t *testing.T) {
+func TestATracedCommandIsForwardedWithItsSpan(t *testing.T) {
 	t.Parallel()
 	here, there := net.Pipe()
 	l := peer.NewLink("leader", here)
@@ -126,17 +124,10 @@ func TestTracesGoOnlyToLeadersThatSupportThem(t *testing.T) {
 		}
 		return fr
 	}
-	for _, reported := range []peer.Process{{}, {LastFrame: peer.FrameTracedPropose - 1}} {
-		l.SetProcess(reported)
-		if fr := forward(); fr.Type != peer.FramePropose {
-			t.Errorf("a peer that reported %+v gets a frame of type %d", reported, fr.Type)
-		}
-	}
-	l.SetProcess(peer.Process{LastFrame: peer.FrameTracedPropose})
 	fr := forward()
 	ts, proposal, err := decodeTraces(fr.Payload)
 	if fr.Type != peer.FrameTracedPropose || err != nil || ts[0].Get("traceparent") == "" {
-		t.Fatalf("a peer that knows traces gets a frame of type %d with %v, %v", fr.Type, ts, err)
+		t.Fatalf("the leader gets a frame of type %d with %v, %v", fr.Type, ts, err)
 	}
 	if _, cmds, err := proposalOf(proposal); err != nil || len(cmds) != 1 {
 		t.Errorf("with it come %d commands, %v", len(cmds), err)

@@ -120,9 +120,8 @@ func (b *Batcher) begin(p *proposal, slow bool) *proposal {
 	return p
 }
 
-// mayAddEntry reports whether the batcher may propose an entry while others are in flight. The cluster's
-// log version must allow this, and fewer than maxEntriesInFlight may be in flight. There are two further
-// conditions:
+// mayAddEntry reports whether the batcher may propose an entry while others are in flight. Fewer than
+// maxEntriesInFlight may be in flight, and there are two further conditions:
 //
 //   - No fsync is in progress. The new entry would otherwise block Raft's main goroutine, which also
 //     commits entries.
@@ -131,7 +130,7 @@ func (b *Batcher) begin(p *proposal, slow bool) *proposal {
 //     for entries within MaxOverlapMs of the last entry. If an entry in flight were older than that, a new
 //     entry would put it out of range, and retries of its commands could be stored as duplicates.
 func (b *Batcher) mayAddEntry() bool {
-	return !b.storing && len(b.inFlight) < maxEntriesInFlight && b.cfg.MayOverlap() && b.cfg.NowMs()-b.inFlight[0].stampMs <= fsm.MaxOverlapMs
+	return !b.storing && len(b.inFlight) < maxEntriesInFlight && b.cfg.NowMs()-b.inFlight[0].stampMs <= fsm.MaxOverlapMs
 }
 
 // yields reports whether the next queued command should wait. It should if it is larger than MaxBatchBytes
@@ -145,11 +144,8 @@ func (b *Batcher) yields() bool {
 }
 
 // overlapsSmallEntries reports whether the batcher may propose even a small entry while an earlier one is
-// in flight. That requires a slow network, and a cluster log version that allows several entries in
-// flight.
-func (b *Batcher) overlapsSmallEntries() bool {
-	return b.networkDelay >= slowRoundTrip && b.cfg.MayOverlap()
-}
+// in flight. That requires a slow network.
+func (b *Batcher) overlapsSmallEntries() bool { return b.networkDelay >= slowRoundTrip }
 
 func (b *Batcher) overtaking() (entries int) {
 	for _, p := range b.inFlight {

@@ -19,7 +19,7 @@ type planner struct {
 
 func newPlanner(t *testing.T, networkDelay time.Duration) *planner {
 	p := &planner{Batcher: testBatcher(), now: 1_000_000}
-	p.cfg.NowMs, p.cfg.MayOverlap = func() int64 { return p.now }, func() bool { return true }
+	p.cfg.NowMs = func() int64 { return p.now }
 	p.networkDelay, p.running = networkDelay, true
 	p.timer = time.AfterFunc(time.Hour, func() {})
 	t.Cleanup(p.stopTimer)
@@ -112,9 +112,6 @@ func TestEntriesOverlapOnASlowNetwork(t *testing.T) {
 	p.storing = true
 	p.expect(t, "the leader's fsync is in progress")
 	p.storing = false
-	p.cfg.MayOverlap = func() bool { return false }
-	p.expect(t, "the cluster has an older version")
-	p.cfg.MayOverlap = func() bool { return true }
 	p.now += fsm.MaxOverlapMs + 1
 	p.expect(t, "OpResume would not cover the oldest entry")
 	if got, want := p.stamp(), p.inFlight[0].stampMs+fsm.MaxOverlapMs; got != want {

@@ -15,10 +15,6 @@ import (
 // half of the queue of a leader with the smallest memory budget.
 const MaxPartBytes = 4 << 20
 
-// BoundedCalls is the first log version whose nodes cut large ordered sends into pieces, and give each
-// round of a call its own number.
-const BoundedCalls fsm.Version = 29
-
 const (
 	errOutOfTime     fsm.NotAppliedError = "the earlier items of the batch used up the time for the request"
 	errEarlierPart   fsm.NotAppliedError = "an earlier item of the batch could not be confirmed"

@@ -29,7 +29,7 @@ func TestAPieceOfAnOrderedSendFails(t *testing.T) {
 	} {
 		n, offers := parttest.New(t, nil), 0
 		d := NewDispatcher(DispatcherConfig{
-			Raft: n.Raft, Requests: n.Life.Requests(), LeaderWait: time.Hour, Rules: func() fsm.Version { return fsm.Bundles },
+			Raft: n.Raft, Requests: n.Life.Requests(), LeaderWait: time.Hour,
 			CopyBytes: func(c *fsm.Command) int { return 99 * c.DataBytes() },
 			Offer: func(_ context.Context, items []*Item) {
 				out := fsm.Outcome{Result: fsm.Result{Sent: make([]fsm.Sent, len(items[0].cmd.Sends()))}}
@@ -65,23 +65,21 @@ func letterOf(o fsm.Outcome) string {
 }
 
 func TestALaterFrameDoesNotOvertakeOneThatFoundTheQueueFull(t *testing.T) {
-	for version, want := range map[fsm.Version]error{BoundedCalls: ErrBusy, BoundedCalls - 1: nil} {
-		b, o := testBatcher(), new(outcomes)
-		b.maxQueuedBytes = 1
-		from := NewReceiver(ReceiverConfig{PeerVersion: func() fsm.Version { return version }})
-		submit := func(slot int, call uint64) error {
-			i := o.item(slot, fsm.Command{Op: fsm.OpSend})
-			i.call = callID{from, call}
-			b.Submit(i)
-			return o.got[slot].Err
-		}
-		if submit(0, 1) != nil || submit(1, 1) != ErrBusy {
-			t.Fatalf("the outcomes are %+v", o.got)
-		}
-		b.maxQueuedBytes = MaxBatchBytes
-		if later, retry := submit(2, 1), submit(3, 2); later != want || retry != nil {
-			t.Errorf("with version %d, the next frame got %v, and the next round %v", version, later, retry)
-		}
+	b, o := testBatcher(), new(outcomes)
+	b.maxQueuedBytes = 1
+	from := NewReceiver(ReceiverConfig{})
+	submit := func(slot int, call uint64) error {
+		i := o.item(slot, fsm.Command{Op: fsm.OpSend})
+		i.call = callID{from, call}
+		b.Submit(i)
+		return o.got[slot].Err
+	}
+	if submit(0, 1) != nil || submit(1, 1) != ErrBusy {
+		t.Fatalf("the outcomes are %+v", o.got)
+	}
+	b.maxQueuedBytes = MaxBatchBytes
+	if later, retry := submit(2, 1), submit(3, 2); later != ErrBusy || retry != nil {
+		t.Errorf("the next frame got %v, and the next round %v", later, retry)
 	}
 }
 
@@ -97,7 +95,6 @@ func TestEveryWayOutOfTheBatcherRefundsTheCost(t *testing.T) {
 	b.Submit(items[1:4]...)
 	items[1].withdraw()
 	b.cfg.Observe = func(int, time.Duration) {}
-	b.cfg.MayOverlap = func() bool { return false }
 	b.end(&proposal{batch: b.queue.take()}, nil, fsm.ErrUnknown)
 	b.Submit(items[4])
 	b.SetOpen(false)

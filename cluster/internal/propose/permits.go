@@ -20,10 +20,6 @@ func stamp(items []*Item, p fsm.Permit) {
 	}
 }
 
-// DropPermits removes the permits of commands that go to a leader or into a log that is older than
-// [fsm.Permits]. Call it only before the items are submitted or sent.
-func DropPermits(items []*Item) { stamp(items, fsm.Permit{}) }
-
 // renewPermit renews the permit of ctx if the machine has found it stale, and reports whether it did. Each
 // refused command gets an error, which [call.again] retries if the renewal has succeeded.
 func (c *call) renewPermit(ctx context.Context) (renewed bool) {

@@ -15,11 +15,10 @@ import (
 type ReceiverConfig struct {
 	Tracer trace.Tracer // nil disables tracing
 
-	Respond     func(id uint64, typ peer.FrameType, payload []byte) // writes a frame to the follower
-	PeerVersion func() fsm.Version                                  // returns the highest log version that the follower supports
-	Received    func(commands int)                                  // is called for each frame
-	Accept      func(...*Item)                                      // submits items to the leader's admission control
-	Complete    func(*fsm.Outcome)                                  // loads the message payloads that a command's outcome refers to; it may block
+	Respond  func(id uint64, typ peer.FrameType, payload []byte) // writes a frame to the follower
+	Received func(commands int)                                  // is called for each frame
+	Accept   func(...*Item)                                      // submits items to the leader's admission control
+	Complete func(*fsm.Outcome)                                  // loads the message payloads that a command's outcome refers to; it may block
 }
 
 // Receiver is the leader's end of one follower's [Forwarder].
@@ -33,7 +32,7 @@ type Receiver struct {
 // noteOverflow records that the leader's queue had no room for a command of a forwarded call, so that the
 // call's later frames are refused too. r is nil for a call of the leader itself.
 func (r *Receiver) noteOverflow(call uint64) {
-	if r != nil && !r.overflowed(call) && r.cfg.PeerVersion() >= BoundedCalls {
+	if r != nil && !r.overflowed(call) {
 		r.overflows = append(r.overflows[max(len(r.overflows)-maxForwards, 0):], call)
 	}
 }
@@ -132,13 +131,6 @@ func (fw *forwarded) settle(slot int, r fsm.Result, err error) {
 
 func (fw *forwarded) respond() {
 	peer.Recycle(fw.frame)
-	if fw.from.cfg.PeerVersion() < ExplainedRefusals {
-		for i := range fw.outs {
-			if o := &fw.outs[i]; codeOf(o.Err) >= outcomeFirstCause {
-				o.Err = ErrUnexplained // Leave out the cause of the refusal. An older peer lacks the codes for causes, and would treat the outcome as unknown.
-			}
-		}
-	}
 	splitResults(fw.outs, func(first int, part []fsm.Outcome, bytes int) {
 		fw.from.cfg.Respond(fw.id, peer.FrameResults, appendResults(make([]byte, 0, bytes), first, part))
 	})

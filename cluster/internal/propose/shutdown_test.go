@@ -56,7 +56,6 @@ func TestAnEntryThatMeetsTheShutdownHasAnUnknownOutcome(t *testing.T) {
 				r, committed := stuckLeader(t)
 				b := testBatcher()
 				b.cfg.NowMs = func() int64 { return 1 }
-				b.cfg.MayOverlap = func() bool { return true }
 				b.cfg.Observe = func(int, time.Duration) {}
 				b.cfg.Raft = func() *raft.Raft {
 					if closesEarly {

@@ -2,7 +2,6 @@ package publish
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -34,10 +33,8 @@ func parse(s *fsm.Subscription) (*filter.Filter, error) {
 	return filter.Parse(s.Filter, filter.ScopeOf(s.FilterOnPayload))
 }
 
-// checkFilters reports whether the filters that a command stores are valid. If older nodes would route a new
-// one wrongly, it makes the command require their upgrade. A filter that is already stored is exempt, because
-// programs subscribe again at each start, also during an upgrade.
-func (r *Router) checkFilters(ctx context.Context, c *fsm.Command) bool {
+// checkFilters reports whether the filters that a command stores are valid.
+func checkFilters(c *fsm.Command) bool {
 	if c.Op != fsm.OpSubscribe {
 		return !slices.ContainsFunc(c.FirstSubscribers(), func(s fsm.Subscriber) bool {
 			_, err := parse(&s.Subscription)
@@ -47,19 +44,8 @@ func (r *Router) checkFilters(ctx context.Context, c *fsm.Command) bool {
 	if c.Subscription == nil {
 		return false
 	}
-	f, err := parse(c.Subscription)
-	if err == nil && f.Recent() && !r.keepsFilter(ctx, c) {
-		c.Since = fsm.SubscriptionOptions
-	}
+	_, err := parse(c.Subscription)
 	return err == nil
-}
-
-// keepsFilter reports whether this node's state already has the filter of an OpSubscribe.
-func (r *Router) keepsFilter(ctx context.Context, c *fsm.Command) bool {
-	a, err := r.cfg.ReadStale(ctx, fsm.Query{Kind: fsm.QueryTopic, Spool: c.Spool, Topic: c.Topic})
-	return err == nil && a.Code == fsm.CodeOK && slices.ContainsFunc(a.Topics[0].Subscriptions, func(s fsm.SubscriptionInfo) bool {
-		return s.Queue == c.Queue && s.FilterOnPayload == c.Subscription.FilterOnPayload && filter.Equal(s.Filter, c.Subscription.Filter)
-	})
 }
 
 // compile compiles the filters of a topic. It fails if a node with a later version stored a filter that

@@ -94,7 +94,7 @@ func (r *Router) attempt(ctx context.Context, from source, cs []fsm.Command, ope
 	routed, indexes := make([]fsm.Command, 0, len(open)), open[:0]
 	for _, i := range open {
 		c := cs[i]
-		if !r.checkFilters(ctx, &c) {
+		if !checkFilters(&c) {
 			outs[i] = fsm.Outcome{Result: fsm.Result{Code: fsm.CodeInvalidCommand}}
 			continue
 		}

@@ -129,12 +129,9 @@ func TestALaggingFollowerRoutesByTheCurrentFilters(t *testing.T) {
 	}
 }
 
-func TestAFilterOnTheTenantNeedsUpgradedNodes(t *testing.T) {
+func TestAFilterSeesTheTenant(t *testing.T) {
 	r := newRig(t, "some")
 	r.publishes(1, fsm.Command{Op: fsm.OpSubscribe, Spool: fsm.DefaultSpool, Topic: "events", Queue: "some", Subscription: &fsm.Subscription{Filter: `{"$tenant":["acme"]}`}})
-	if got := r.log[len(r.log)-1].Needs(); got != fsm.SubscriptionOptions {
-		t.Errorf("the subscription needs version %d", got)
-	}
 	r.catchUp()
 	for _, tenant := range []string{"", "acme", "other"} {
 		c := publish(tenant)
@@ -142,19 +139,6 @@ func TestAFilterOnTheTenantNeedsUpgradedNodes(t *testing.T) {
 		r.publishes(1, c)
 	}
 	r.holds("some", "acme")
-}
-
-func TestAStoredFilterCanBeRepeatedDuringAnUpgrade(t *testing.T) {
-	const stored = `{"account":[1234567890123456789]}`
-	for policy, want := range map[string]fsm.Version{stored: fsm.Topics, `{"account":[1234567890123456788]}`: fsm.SubscriptionOptions} {
-		r := newRig(t, "some")
-		r.subscribe("some", stored)
-		r.catchUp()
-		r.publishes(1, fsm.Command{Op: fsm.OpSubscribe, Spool: fsm.DefaultSpool, Topic: "events", Queue: "some", Subscription: &fsm.Subscription{Filter: policy, FilterOnPayload: true}})
-		if got := r.log[len(r.log)-1].Needs(); got != want {
-			t.Errorf("%s needs version %d, want %d", policy, got, want)
-		}
-	}
 }
 
 func TestARecreatedTopicDoesNotInheritFilters(t *testing.T) {

@@ -30,7 +30,7 @@ const (
 	copyUnknown = 3 // the member's log is behind the requester's, so it may not have applied the message yet
 	copyFailed  = 4 // the member has met an I/O error
 	// copyGuessed means that the bytes that follow have the right checksum but may be another message's (see
-	// [backlog.Reread]). It is sent only to requesters that support log version [fsm.PayloadIdentity].
+	// [backlog.Reread]).
 	copyGuessed = 5
 )
 
@@ -92,11 +92,10 @@ func storedBytes(all []fsm.Stored) (bytes int) {
 // Serve handles a member's request for payloads in the background, and passes the response to the
 // callback. Followers serve such requests too, from their own state. Serve returns an error if the request
 // is malformed.
-func (r *Repairer) Serve(from member.ID, request []byte, respond func([]byte)) error {
+func (r *Repairer) Serve(request []byte, respond func([]byte)) error {
 	applied, want, err := decodeFetch(request)
 	if err == nil {
-		takesGuesses := r.cfg.Mesh.Contact(from).Knows >= fsm.PayloadIdentity
-		r.cfg.Tasks.Go(func() { respond(encodeCopies(r.copies(applied, want), takesGuesses)) })
+		r.cfg.Tasks.Go(func() { respond(encodeCopies(r.copies(applied, want))) })
 	}
 	return err
 }
@@ -134,16 +133,13 @@ func (r *Repairer) copies(applied uint64, want []fsm.Stored) []copyResponse {
 	return responses
 }
 
-func encodeCopies(responses []copyResponse, takesGuesses bool) []byte {
+func encodeCopies(responses []copyResponse) []byte {
 	size := len(responses)
 	for _, a := range responses {
 		size += len(a.bytes)
 	}
 	out := make([]byte, 0, size)
 	for _, a := range responses {
-		if a.code == copyGuessed && !takesGuesses {
-			a = copyResponse{code: copyUnknown}
-		}
 		out = append(append(out, a.code), a.bytes...)
 	}
 	return out
@@ -240,7 +236,7 @@ func (f *fetcher) fetchBatch(ctx context.Context, want []fsm.Stored) []backlog.C
 			case err == nil && responses[j].code == copyGone:
 				c.Outcome, gone[i] = backlog.Pending, true
 			case err == nil && responses[j].code == copyBad, c.Outcome == backlog.Pending:
-			case err == nil && responses[j].code == copyUnknown, err == errCannotFetch, err == errUnreachable && id != leader:
+			case err == nil && responses[j].code == copyUnknown, err == errUnreachable && id != leader:
 				c.Outcome = backlog.Unavailable
 			default:
 				// Fetch the payload again later. Do so even if the leader is unreachable, because this node may be
@@ -283,19 +279,13 @@ func (f *fetcher) sources(leader member.ID) []member.ID {
 	return ids
 }
 
-var (
-	errUnreachable = errors.New("the member is unreachable")
-	errCannotFetch = errors.New("the member's version cannot send payloads")
-)
+var errUnreachable = errors.New("the member is unreachable")
 
 // ask sends one request to a member and waits for its response.
 func (f *fetcher) ask(ctx context.Context, id member.ID, want []fsm.Stored) ([]copyResponse, error) {
 	status := f.mesh.Link(id)
-	switch {
-	case status == nil:
+	if status == nil {
 		return nil, errUnreachable
-	case !status.Supports(peer.FrameFetch):
-		return nil, errCannotFetch
 	}
 	l, err := f.link(id)
 	if err != nil {

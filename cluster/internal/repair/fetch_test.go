@@ -74,7 +74,7 @@ func TestFramesOfEarlierVersions(t *testing.T) {
 	}
 	response, lamps := parttest.GoldenFrame(t, peer.FramePayloads).Payload, fsm.Stored{Placed: fsm.Placed{Bytes: 5, Sum: 353500459}}
 	copies, err := decodeCopies(response, []fsm.Stored{lamps, lamps, lamps, lamps})
-	if again := encodeCopies(copies, true); err != nil || !bytes.Equal(again, response) {
+	if again := encodeCopies(copies); err != nil || !bytes.Equal(again, response) {
 		t.Errorf("the response was %q and is now %q: %v", response, again, err)
 	}
 }

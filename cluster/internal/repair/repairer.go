@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/spoolraft/spoolraft/backlog"
@@ -53,7 +52,6 @@ type Repairer struct {
 
 	counters backlog.Counters
 	urgent   chan struct{} // a semaphore for the fetches that a client waits for
-	stranded atomic.Pointer[mesh.StrandedVoter]
 	noSpace  throttle.Log
 	keptLog  throttle.Log
 }
@@ -99,7 +97,6 @@ func (r *Repairer) Run(stop <-chan struct{}) {
 		}
 		health := r.cfg.Replica.Payloads().Health()
 		r.report(reported, health)
-		r.watchStranded()
 		reported = health
 	})
 	cancel()
@@ -165,14 +162,11 @@ func (r *Repairer) Warnings() (texts []string) {
 	if health.Lost.Count > 0 {
 		texts = append(texts, r.describeLost(health.Lost))
 	}
-	if v := r.stranded.Load(); v != nil {
-		texts = append(texts, v.String())
-	}
 	return texts
 }
 
 func (r *Repairer) describeUnavailable(t backlog.Tally) string {
-	return "no reachable node has a good copy of the payload of " + r.name(t) + ". Delivery waits for a copy: bring back the nodes that are down, and upgrade any that run an older version"
+	return "no reachable node has a good copy of the payload of " + r.name(t) + ". Delivery waits for a copy: bring back the nodes that are down"
 }
 
 func (r *Repairer) describeLost(t backlog.Tally) string {
@@ -203,7 +197,7 @@ func (r *Repairer) Status() mesh.PayloadStatus {
 	h := r.cfg.Replica.Payloads().Health()
 	return mesh.PayloadStatus{
 		MissingBytes: h.MissingBytes, PartialPayloads: h.Partial, UnavailablePayloads: h.Unavailable.Count,
-		RepairFails: h.Unrepaired > 0, Stranded: r.stranded.Load(),
+		RepairFails: h.Unrepaired > 0,
 	}
 }
 

@@ -60,10 +60,7 @@ func (r *Repairer) completeReceive(result *fsm.Result) {
 	for _, lease := range unread {
 		c := fsm.Command{Op: fsm.OpRelease, Spool: spool, Token: lease, DelaySeconds: unavailableDelaySeconds}
 		if outcomes[fsm.MessageID{Queue: lease.Queue, Message: lease.Message}] == backlog.Lost {
-			c.Op, c.DelaySeconds = fsm.OpFail, 0
-			if r.cfg.Replica.Rules() >= fsm.DeliveryOptions {
-				c.Reason = lostReason
-			}
+			c.Op, c.DelaySeconds, c.Reason = fsm.OpFail, 0, lostReason
 		}
 		cmds = append(cmds, c)
 	}

@@ -47,9 +47,9 @@ func (s *imageSnapshot) Persist(sink raft.SnapshotSink) error {
 	return nil
 }
 
-// write writes the snapshot to w. Once the cluster has upgraded beyond the log version [fsm.BaseVersion],
-// the snapshot refers to the files that hold payloads on disk, instead of including their contents. Until
-// then it includes all payloads, so that an earlier release can start on it.
+// write writes the snapshot to w. It refers to the files that hold payloads on disk, instead of including
+// their contents. The format of a state without an adopted log version has no such references, and a node
+// has such a state while it replays an old log.
 func (s *imageSnapshot) write(w io.Writer, sink raft.SnapshotSink) error {
 	if to, ok := sink.(*storage.SnapshotSink); ok && s.image.Header().Rules > 0 && s.image.PayloadSizes().Placed > 0 {
 		return snapshot.WriteReferring(w, s.image, to.Files)

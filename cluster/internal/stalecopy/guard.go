@@ -253,7 +253,7 @@ func (g *Guard) MayUseRaft(id member.ID, start int64, c Configuration, now time.
 	defer g.mu.Unlock()
 	isMember := slices.Contains(c.Members, id)
 	switch {
-	case g.retired, isMember && !g.accepts(id, start) && !g.accepts(id, 0):
+	case g.retired, isMember && !g.accepts(id, start):
 		return false
 	case g.standing == Established:
 		return true

@@ -8,7 +8,7 @@ import (
 )
 
 // TestEnumeration simulates a cluster under many combinations of conditions. The tests in this file cover
-// the cases that it leaves out: earlier releases, nodes that have restarted many times, outdated
+// the cases that it leaves out: nodes that have restarted many times, outdated
 // configurations, and a node that returns after its peers have accepted a process that runs on a copy of
 // its data directory.
 
@@ -34,7 +34,7 @@ func processOfB(standing Standing, base uint64, starts ...int64) Report {
 }
 
 func TestVerdicts(t *testing.T) {
-	original := func(string) (Report, bool) { return processOfB(Unreported, 20, 5), true }
+	original := func(string) (Report, bool) { return processOfB(Established, 20, 5), true }
 	outgrown := processOfB(Established, 10, 5, 9)
 	outgrown.Last = 99
 	onFullDisk := func(last uint64) Report { // Its disk is full, so this process could not record its start number in its data directory.
@@ -57,10 +57,7 @@ func TestVerdicts(t *testing.T) {
 		{"a copy that wrote more than it lacks", outgrown, nobody, Stale},
 		{"a process that started on a full disk and has run since", onFullDisk(20), nobody, Accept},
 		{"a stale copy on a full disk", onFullDisk(10), nobody, Stale},
-		{"a stale copy on 175251d", processOfB(Unreported, 10, 5, 9), nobody, Stale},
-		{"a clone of a node on 175251d", processOfB(Provisional, 20, 5, 9), original, Duplicate},
-		{"a rollback to 72eb2f2", processOfB(Unreported, 0), nobody, Accept},
-		{"a clone on 72eb2f2", processOfB(Unreported, 0), original, Duplicate},
+		{"a clone of a running node", processOfB(Provisional, 20, 5, 9), original, Duplicate},
 	} {
 		g := remembering(false)
 		if got := g.Request(tt.r, "elsewhere", tt.probe); got != tt.want {
@@ -101,7 +98,7 @@ func TestCopyThatCaughtUpIsAcceptedAfterItWasTold(t *testing.T) {
 func TestEstablishedNodeIgnoresObjections(t *testing.T) {
 	g := remembering(true)
 	g.Establish()
-	if v, retire := g.Response(processOfB(Unreported, 20, 5), "b", Duplicate, epoch, nobody); v != Accept || retire {
+	if v, retire := g.Response(processOfB(Established, 20, 5), "b", Duplicate, epoch, nobody); v != Accept || retire {
 		t.Errorf("an objection from the accepted process: verdict %d, retire %t", v, retire)
 	}
 	if v, retire := g.Response(processOfB(Established, 20, 5, 9), "copy", Duplicate, epoch, nobody); v != Wait || retire {
@@ -148,17 +145,16 @@ func TestCrashLoopDoesNotExtendTheGracePeriod(t *testing.T) {
 	}
 }
 
-// A peer that was rolled back to the first release connects without giving its address. While the guard is
-// still checking that connection, the guard's own node may dial the peer. The guard must keep the dialed
-// address, because Raft has no other way to reach the peer.
+// While the guard is still checking a peer's connection, the guard's own node may dial the peer. The guard
+// must keep the dialed address, because the peer may have given none, or a wrong one.
 func TestCallKeepsTheAddressThatWasDialedMeanwhile(t *testing.T) {
 	for _, given := range []string{"", "unverified"} {
-		g, rolledBack := remembering(false), processOfB(Unreported, 0)
+		g, restarted := remembering(false), processOfB(Provisional, 20, 5, 9)
 		dialDuringProbe := func(string) (Report, bool) {
-			g.Response(rolledBack, "dialed", Accept, epoch, nobody)
-			return rolledBack, true
+			g.Response(restarted, "dialed", Accept, epoch, nobody)
+			return restarted, true
 		}
-		if got := g.Request(rolledBack, given, dialDuringProbe); got != Accept {
+		if got := g.Request(restarted, given, dialDuringProbe); got != Accept {
 			t.Fatalf("verdict %d, want acceptance", got)
 		}
 		if _, address, _ := g.Accepted(b); address != "dialed" {

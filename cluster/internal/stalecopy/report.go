@@ -11,7 +11,6 @@ import (
 type Standing uint8
 
 const (
-	Unreported  Standing = 0 // The process runs a release that does not report whether it has taken part in the cluster.
 	Provisional Standing = 1 // The process restarted on existing data, and has not learned of a leader since.
 	Established Standing = 2 // The process has known a leader, or it started without data.
 )
@@ -34,7 +33,7 @@ func (v Verdict) Objects() bool { return v == Stale || v == Duplicate }
 // outdated data directory, or a second process that runs as the same member.
 type Report struct {
 	Member    member.ID
-	Start     int64   // The start number, which identifies the process and grows with every restart. The first release sends 0, so its processes cannot be checked.
+	Start     int64   // The start number, which identifies the process and grows with every restart.
 	Starts    []int64 // The recent start numbers that the process's data directory records, oldest first.
 	Standing  Standing
 	HasLeader bool   // Whether it currently knows a leader.

@@ -19,6 +19,7 @@ import (
 // Config holds what a [Gate] needs from its node.
 type Config struct {
 	Supported fsm.Version // the highest log version that this binary supports
+	Floor     fsm.Version // the lowest log version at which this node serves
 	Manual    bool        // whether this node holds upgrades; see [Gate.Holders]
 	Raft      *raftview.View
 	Identity  *raftview.Identity
@@ -35,14 +36,15 @@ type Config struct {
 // it makes the cluster adopt a new log version (see [fsm.Version]): the leader proposes an entry that
 // switches every state machine to that version.
 //
-// A command that needs at most [fsm.BaseVersion] may enter the log as soon as all members support its
-// version. A command that needs a later version waits until the cluster has adopted that version. An
+// A command that needs a version above the floor waits until the cluster has adopted that version. An
 // adoption is permanent.
 type Gate struct {
 	cfg Config
 
 	unsaved  atomic.Uint32 // a version that a log entry needs, but that could not be recorded in the data directory
 	reported atomic.Uint32 // the highest log version that, according to a peer, the cluster has adopted
+
+	warned string // the last reason that [Gate.reachFloor] has logged
 }
 
 // New returns a gate.
@@ -56,64 +58,18 @@ func (g *Gate) Adopted() fsm.Version { return max(g.cfg.Applied(), fsm.Version(g
 // LogVersion returns the highest version that entries in the log may need. A binary that does not support
 // this version refuses to start on the data directory.
 func (g *Gate) LogVersion() fsm.Version {
-	return max(mesh.FirstVersion, g.cfg.Identity.Current().LogVersion, fsm.Version(g.unsaved.Load()))
+	return max(g.cfg.Identity.Current().LogVersion, fsm.Version(g.unsaved.Load()))
 }
 
 // Filter rejects the commands that some member may be unable to apply, and returns the remaining commands.
 func (g *Gate) Filter(items []*propose.Item) []*propose.Item {
 	return slices.DeleteFunc(items, func(i *propose.Item) bool {
-		err := g.dropUnsupportedTrace(i.Command())
-		if err == nil {
-			err = g.checkWithoutPermit(i.Command())
-		}
+		err := g.Check(i.Command())
 		if err != nil {
 			i.Refuse(err)
 		}
 		return err != nil
 	})
-}
-
-// checkWithoutPermit is like [Gate.Check], but ignores the command's permit. Only the leader knows for certain
-// whether the cluster has adopted log version [fsm.Permits], and it drops the permit if not.
-func (g *Gate) checkWithoutPermit(c *fsm.Command) error {
-	if c.Permit == (fsm.Permit{}) || g.Adopted() >= fsm.Permits {
-		return g.Check(c)
-	}
-	bare := *c
-	bare.Permit = fsm.Permit{}
-	return g.Check(&bare)
-}
-
-// dropUnsupportedTrace removes a command's trace context if the cluster has not adopted log version
-// [fsm.TraceContexts], because tracing must not cause a message to be rejected. A follower learns from the
-// leader's status whether that version is adopted (see [isConclusive]). While the follower cannot tell, it
-// returns [fsm.ErrNoLeader], so that the command is retried.
-func (g *Gate) dropUnsupportedTrace(c *fsm.Command) error {
-	if c.Trace == (fsm.TraceContext{}) {
-		return nil
-	}
-	leader := g.cfg.Raft.RemoteLeader()
-	// Read the leader's status before calling g.Adopted, which returns the log version that the cluster has
-	// switched to. When a status arrives, this node updates that version first and stores the status second.
-	// In this order, the code below cannot combine a new status with an outdated version, and so drop a trace
-	// context that the cluster supports.
-	informed := g.cfg.Raft.Serving() || isConclusive(g.cfg.Mesh.Contact(leader).View)
-	switch {
-	case g.Adopted() >= fsm.TraceContexts:
-	case informed:
-		c.Trace = fsm.TraceContext{}
-	default:
-		g.cfg.Mesh.LeaderLink() // Dial the leader, whose status tells this node which log version the cluster has adopted.
-		return fsm.ErrNoLeader
-	}
-	return nil
-}
-
-// isConclusive reports whether the leader's status v reliably shows whether the cluster has adopted log
-// version [fsm.TraceContexts]. The status is unreliable while a restarted leader replays its log: the
-// leader has recorded that version in its data directory (v.Noted), but does not report the adoption yet.
-func isConclusive(v *mesh.View) bool {
-	return v != nil && (v.Noted < fsm.TraceContexts || v.Commit > 0 && v.Applied >= v.Commit)
 }
 
 // Check returns an [fsm.BehindError] if a command may not enter the log yet. If a member has reported a
@@ -122,17 +78,13 @@ func isConclusive(v *mesh.View) bool {
 // retried.
 func (g *Gate) Check(c *fsm.Command) error {
 	v := c.Needs()
-	if v <= fsm.BaseVersion && v <= g.LogVersion() || v <= g.Adopted() {
+	if v <= g.cfg.Floor || v <= g.Adopted() {
 		return nil
 	}
 	if c.Op == fsm.OpAdoptRules && v <= g.LogVersion() {
 		return nil // [Gate.adopt] proposes this command only after all members have recorded the version on disk.
 	}
-	behind := g.Behind(v)
-	if len(behind) == 0 && v <= fsm.BaseVersion {
-		return nil
-	}
-	err := &fsm.BehindError{Nodes: behind}
+	err := &fsm.BehindError{Nodes: g.behind(v)}
 	for _, id := range g.cfg.Raft.Peers() {
 		if knows := g.cfg.Mesh.Contact(id).Knows; knows != 0 && knows < v {
 			return err
@@ -144,12 +96,10 @@ func (g *Gate) Check(c *fsm.Command) error {
 	return propose.VersionUndecided{BehindError: err}
 }
 
-// Behind names the members that may not support version v. If v is at most [fsm.BaseVersion], an
-// unreachable member is judged by the version that it last reported. If v is later, an unreachable member
-// is always included.
-func (g *Gate) Behind(v fsm.Version) (nodes []string) {
+// behind names the members that may not support version v, which includes the unreachable ones.
+func (g *Gate) behind(v fsm.Version) (nodes []string) {
 	for _, id := range g.cfg.Raft.Peers() {
-		if c := g.cfg.Mesh.Contact(id); c.Knows < v || c.View == nil && v > fsm.BaseVersion {
+		if c := g.cfg.Mesh.Contact(id); c.Knows < v || c.View == nil {
 			nodes = append(nodes, id.Node())
 		}
 	}
@@ -157,9 +107,14 @@ func (g *Gate) Behind(v fsm.Version) (nodes []string) {
 	return nodes
 }
 
-// Run makes the cluster adopt each new version once all members support it. Run returns when stop is
-// closed.
-func (g *Gate) Run(stop <-chan struct{}) { lifecycle.Every(g.cfg.Interval, stop, g.adopt) }
+// Run takes the data directory to the floor, and then makes the cluster adopt each new version once all
+// members support it. Run returns when stop is closed.
+func (g *Gate) Run(stop <-chan struct{}) {
+	lifecycle.Every(g.cfg.Interval, stop, func() {
+		g.reachFloor()
+		g.adopt()
+	})
+}
 
 // adopt takes the leader's next step toward adopting the highest version that all members support.
 //
@@ -176,7 +131,7 @@ func (g *Gate) adopt() {
 		v = min(v, g.LogVersion())
 	}
 	switch {
-	case v <= max(fsm.BaseVersion, g.Adopted()):
+	case v <= g.Adopted():
 	case recorded < v:
 		g.persistMinVersion(v)
 	default:
@@ -241,29 +196,27 @@ func (g *Gate) record(v fsm.Version) error {
 }
 
 // PreambleVersion returns the version that this node states in the [peer.Preamble], the first message on a
-// connection that it opens. That is normally the protocol version. A Raft connection carries log entries,
-// so its preamble states the log version once the log version is above [mesh.FirstVersion]. A peer that
-// does not support the log version rejects the connection. Such a peer therefore gets no entries and can
-// never become the leader.
+// connection that it opens. A link states the protocol version. A Raft connection carries log entries, so it
+// states the log version. A peer that does not support that version rejects the connection, so it gets no
+// entries and can never become the leader.
 func (g *Gate) PreambleVersion(kind peer.Kind) uint8 {
-	if v := g.LogVersion(); kind == peer.KindRaft && v > mesh.FirstVersion {
-		return uint8(v)
+	if kind == peer.KindRaft {
+		return uint8(max(g.cfg.Floor, g.LogVersion()))
 	}
 	return peer.ProtocolVersion
 }
 
 // AcceptsPreamble reports whether this node can accept a connection with the version that its preamble
-// (the connection's opening message) states. If a member's Raft connection states a later log version than
-// this node has recorded, and this binary supports that version, the node records it in its data
-// directory.
+// states. If a member's Raft connection states a later log version than this node has recorded, and this
+// binary supports that version, the node records it in its data directory.
 func (g *Gate) AcceptsPreamble(p peer.Preamble) bool {
-	own := g.PreambleVersion(p.Kind)
-	if p.Version == own {
-		return true
+	if p.Kind != peer.KindRaft {
+		return p.Version == peer.ProtocolVersion
 	}
-	later := p.Kind == peer.KindRaft && p.Version > own && fsm.Version(p.Version) <= g.cfg.Supported
-	if later && g.cfg.Raft.IsPeer(p.From) {
-		g.persistMinVersion(fsm.Version(p.Version))
+	v := fsm.Version(p.Version)
+	accepted := p.Version >= g.PreambleVersion(p.Kind) && v <= g.cfg.Supported
+	if accepted && g.cfg.Raft.IsPeer(p.From) {
+		g.persistMinVersion(v)
 	}
-	return later
+	return accepted
 }

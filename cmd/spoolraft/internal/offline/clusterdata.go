@@ -119,7 +119,7 @@ a cluster, as with --bootstrap manual. Until it has joined one, cluster reinstat
 			}
 			fmt.Fprintf(c.ErrOrStderr(), "Warning: %s does not exist. Unless the node has lost its disk, check --data.\n", dir)
 		}
-		aside, err := storage.ResetAs(dir, node.ID)
+		aside, err := storage.Reset(dir)
 		if err != nil {
 			return notReplaced("the node was not reset", err)
 		}

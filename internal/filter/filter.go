@@ -1,9 +1,6 @@
 package filter
 
-import (
-	"encoding/json"
-	"slices"
-)
+import "slices"
 
 // Scope is the part of a message that a filter examines.
 type Scope uint8
@@ -79,30 +76,6 @@ func (o object) mismatch(message *Message, on Scope) *member {
 		}
 	}
 	return nil
-}
-
-// Recent reports whether the filter selects the tenant, or has a number that a float64 would round. The
-// releases before log version 29 would route such a filter wrongly.
-func (f *Filter) Recent() bool { return f.root.recent() }
-
-func (o object) recent() bool {
-	return slices.ContainsFunc(o, func(m member) bool {
-		return m.selectsTenant() || hasLongNumber(m.written) || m.nested.recent() || slices.ContainsFunc(m.alternatives, object.recent)
-	})
-}
-
-func hasLongNumber(written any) bool {
-	switch written := written.(type) {
-	case json.Number:
-		d := decimalOf(string(written))
-		return !d.fitsFloat() || d.exponent > 15
-	case []any:
-		return slices.ContainsFunc(written, hasLongNumber)
-	case map[string]any:
-		_, operand, _ := operatorOf(written)
-		return hasLongNumber(operand)
-	}
-	return false
 }
 
 func (o object) match(v value) bool {

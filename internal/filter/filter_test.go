@@ -277,18 +277,6 @@ func TestWarnings(t *testing.T) {
 	}
 }
 
-func TestRecent(t *testing.T) {
-	for policy, want := range map[string]bool{
-		`{"tenant": [123456789012345, 0.1, "1234567890123456789"]}`: false,
-		`{"$or": [{"a": [1]}, {"$tenant": ["acme"]}]}`:              true,
-		`{"a": {"b": [{"anything-but": [1234567890123456789]}]}}`:   true,
-	} {
-		if got := mustParse(t, policy, OnPayload).Recent(); got != want {
-			t.Errorf("%s: got %v", policy, got)
-		}
-	}
-}
-
 func TestWildcardAgreesWithRegexp(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		pattern := rapid.StringMatching(`[ab*]{0,6}`).Draw(t, "pattern")

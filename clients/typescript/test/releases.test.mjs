@@ -3,11 +3,13 @@
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { fileURLToPath, pathToFileURL } from "node:url";
+import { fileURLToPath } from "node:url";
 
+const require = createRequire(import.meta.url);
 const root = fileURLToPath(new URL("..", import.meta.url));
 const tsc = join(root, "node_modules/.bin/tsc");
 const read = (...path) => readFileSync(join(...path), "utf8");
@@ -46,12 +48,12 @@ function comparison(entry, declarations, values) {
 }
 
 /** Compares the release in dir with today's declarations after an edit. It returns the breaks and the compiler's errors. */
-async function compare(dir, edit) {
+function compare(dir, edit) {
   copyPublic(join(dir, "dist"), join(dir, "check/was"), withTodaysWorkers);
   copyPublic(join(root, "dist"), join(dir, "check/now"), edit);
   const programs = {};
   for (const entry of ["index", "testing"]) {
-    const values = Object.keys(await import(pathToFileURL(join(dir, `dist/${entry}.js`))));
+    const values = Object.keys(require(join(dir, `dist/${entry}.js`)));
     programs[entry] = comparison(entry, read(dir, `dist/${entry}.d.ts`), values);
     writeFileSync(join(dir, `check/${entry}.ts`), programs[entry].join("\n"));
   }
@@ -72,7 +74,7 @@ async function compare(dir, edit) {
 const archive = spawnSync("git", ["archive", commit, "."], { cwd: root, maxBuffer: 1 << 26 });
 const skip = archive.status !== 0 && "the release is not in the Git history: run git fetch --unshallow";
 
-test("the names of the latest release are kept", { skip }, async (t) => {
+test("the names of the latest release are kept", { skip }, (t) => {
   const dir = mkdtempSync(join(tmpdir(), "spoolraft-release-"));
   t.after(() => rmSync(dir, { recursive: true }));
   execFileSync("tar", ["-x", "-C", dir], { input: archive.stdout });
@@ -81,14 +83,19 @@ test("the names of the latest release are kept", { skip }, async (t) => {
 
   const { exports } = JSON.parse(read(root, "package.json"));
   assert.deepEqual({ ...exports, ...JSON.parse(read(dir, "package.json")).exports }, exports);
-  const { breaks, errors } = await compare(dir);
+  const { breaks, errors } = compare(dir);
   const advice = `internal/releases/breaks.txt must have exactly these lines for TypeScript:\n${breaks.join("\n")}`;
   assert.deepEqual(breaks, deliberateBreaks.sort(), `${advice}\n\n${errors}`);
 
   // The comparison must notice the loss of a function, a type, a method and an optional field.
-  const owners = { runWorkers: "runWorkers", DrainOptions: "DrainOptions", ackAndSend: "Client", concurrency: "WorkerOptions" };
+  const owners = {
+    runWorkers: "runWorkers",
+    DrainOptions: "DrainOptions",
+    ackAndSend: "Client",
+    concurrency: "WorkerOptions",
+  };
   for (const [lost, owner] of Object.entries(owners)) {
-    const changed = await compare(dir, (text) => text.replaceAll(lost, "renamed"));
+    const changed = compare(dir, (text) => text.replaceAll(lost, "renamed"));
     assert.match(changed.errors, new RegExp(lost));
     assert.match(changed.breaks.join("\n"), new RegExp(`^typescript: ${owner} of `, "m"));
   }

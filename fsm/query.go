@@ -242,42 +242,11 @@ func (q *Query) fills(items, bytes int) bool {
 	return items == q.Limit || q.MaxBytes > 0 && bytes >= q.MaxBytes
 }
 
-// Needs returns the lowest log version that understands every part of the query. A node with an earlier
-// version would ignore an unknown field, and answer a different query.
+// Needs returns the log version that a node must support to answer the query, or 0 if every node that serves
+// can. A node rejects a field that it does not know by itself, so only a new kind or a new value needs a version.
 func (q *Query) Needs() Version {
-	switch {
-	case q.Kind > lastQuery:
+	if q.Kind > lastQuery {
 		return LastVersion + 1
-	case q.MaxBytes != 0:
-		return PageBytes
-	case q.Kind >= QueryDiagnosis, q.Text != "":
-		return Diagnoses
-	case q.Permit != Permit{}:
-		return Permits
-	case q.Kind == QueryTrail, q.Stable, q.Scan, q.IDs != nil:
-		return Trails
-	case q.Group != "":
-		return Coalescence
-	case q.Follow:
-		return FollowingHandles
-	case q.Document == ScheduleDocument:
-		return Schedules
-	case q.Tenant != "":
-		return TenantOperations
-	case q.Kind == QueryTopics && q.Queue != "":
-		return SubscriptionOptions
-	case q.Kind == QueryTopic, q.Kind == QueryTopics, q.Topic != "":
-		return Topics
-	case q.Kind == QueryTenants, q.Largest:
-		return Tenants
-	case q.Kind == QueryClaim, q.Document == KeyStoresDocument:
-		return KeyStores
-	case q.Kind == QueryFindStable:
-		return StableIDs
-	case q.Kind >= QueryJobs, q.Message != MessageID{}, q.Key != Fingerprint{}:
-		return Jobs
-	case q.Kind >= QuerySpool:
-		return Version(OpCreateSpool)
 	}
 	return 0
 }

@@ -28,19 +28,16 @@ const (
 //
 //	if m.rules >= WideSettings {
 const (
-	WideSettings    Version = 26 // leases and retention of up to a year, 65,535 retries
-	LaterDefaults   Version = 26 // new queue defaults for clusters that are bootstrapped at this version or later; see [AdoptRules]
-	VisibleFirst    Version = 26 // retention counts from when a message is first visible
-	MessageTimes    Version = 26 // the result of a receive says when the message was created
-	ChannelSettings Version = 26 // Kafka TLS, SASL and multiple topics, deduplication keys from headers, secrets in channel steps, and webhook signatures
-	SparingSweeps   Version = 26 // if many expiries are overdue, a command applies only those that its result needs
-	Marks           Version = 26 // a channel's read position in a source, such as a Kafka partition, is stored in the log
-	FailureCauses   Version = 26 // a failed message records when and why it failed
-	Jobs            Version = 26 // bulk jobs, message searches, and the origin of a moved message
-	TraceContexts   Version = 26 // a message carries its sender's trace context
-	KeysInFiles     Version = 26 // a revoked API key's document records whether the key is also in a node's key file
-	Histories       Version = 26 // nodes can request the history of queue stats from each other
-	Pauses          Version = 26 // a queue can be paused
+	WideSettings  Version = 26 // leases and retention of up to a year, 65,535 retries
+	LaterDefaults Version = 26 // new queue defaults for clusters that are bootstrapped at this version or later; see [AdoptRules]
+	VisibleFirst  Version = 26 // retention counts from when a message is first visible
+	MessageTimes  Version = 26 // the result of a receive says when the message was created
+	SparingSweeps Version = 26 // if many expiries are overdue, a command applies only those that its result needs
+	Marks         Version = 26 // a channel's read position in a source, such as a Kafka partition, is stored in the log
+	FailureCauses Version = 26 // a failed message records when and why it failed
+	Jobs          Version = 26 // bulk jobs, message searches, and the origin of a moved message
+	TraceContexts Version = 26 // a message carries its sender's trace context
+	Pauses        Version = 26 // a queue can be paused
 
 	// DeliveryOptions adds attributes, lease lengths, backoff, failure reasons, receive keys, repeatable
 	// settlements, dead-letter queues, ordered groups, queue metadata, purges, late acks and attempt numbers.
@@ -49,8 +46,7 @@ const (
 	ChannelOptions  Version = 27 // forwarded headers, Idempotency-Key options, and leader epochs in Kafka positions
 	PayloadRepair   Version = 27 // a snapshot for a peer leaves out payloads, which the peer then fetches
 
-	// PayloadIdentity makes a moved message remember its original id and creation time (its [Birth]). A node
-	// that supports this version also keeps the payloads from its own log when it installs a snapshot.
+	// PayloadIdentity makes a moved message remember its original id and creation time (its [Birth]).
 	PayloadIdentity Version = 28
 
 	// SharedPayloads stores the payload of a publish once, however many queues get a copy.
@@ -72,15 +68,6 @@ const (
 	// LeasedSkips changes a redrive, which is a job that moves messages back to the queues in which they
 	// failed. If the job selects all states, it counts the leased messages in [Job.Skipped].
 	LeasedSkips Version = 28
-
-	// RateLimitedWaits makes the leader wake one long poll for each token of a rate limit. A leader with an
-	// earlier version wakes all long polls at once.
-	RateLimitedWaits Version = 28
-
-	// ReplayEpochs concerns the replay of a channel's dead-letter topic. It adds Kafka's leader epoch to the
-	// replay's stored read position. A node with an earlier version would advance that position without
-	// updating the epoch.
-	ReplayEpochs Version = 28
 
 	// KeyStores adds [KeyStoresDocument] and [QueryClaim], with which a channel still finds its deduplication
 	// keys after it has switched to another store. It also changes how a channel forwards an idempotency key
@@ -143,12 +130,6 @@ const (
 	// UnackedTimes adds [Stats.UnackedMs].
 	UnackedTimes Version = 30
 
-	// FollowingHandles adds [Query.Follow].
-	FollowingHandles Version = 30
-
-	// LastDays adds the last day of a month to the cron expressions of a [ScheduleDocument].
-	LastDays Version = 30
-
 	// Trails makes each queue remember how its messages ended, and adds [QueryTrail]. Every description of a
 	// message then has its [StableID], and that of a moved message its [Birth].
 	Trails Version = 30
@@ -159,8 +140,7 @@ const (
 	// Coalescence adds [Settings.Coalesce] and [Query.Group].
 	Coalescence Version = 30
 
-	// Permits adds [Command.Permit] and [Query.Permit]. Nodes do not refuse a request because it has one. They
-	// drop the permit of a command until the cluster has adopted this version, and that of a query for an older leader.
+	// Permits adds [Command.Permit].
 	Permits Version = 31
 
 	// WholeSpools makes [OpDeleteSpool] remove the spool from the API keys, and refuses a new schedule for a
@@ -181,9 +161,6 @@ const (
 	// BoundedWork limits the overdue expiries that a command waits for in one log entry. It adds [CodeCatchingUp]
 	// and [Restart].
 	BoundedWork Version = 31
-
-	// Probes lets a node ask the leader whether a receive would find a message. The question enters no log.
-	Probes Version = 31
 
 	// KeyScopes adds [Command.Scope].
 	KeyScopes Version = 31
@@ -214,18 +191,6 @@ const (
 
 	// PromptRetries makes a receive with [Command.NoFailedState] postpone no suspect if its leases have unlimited retries.
 	PromptRetries Version = 33
-
-	// ReceiptHandles lets nodes give SQS clients receipt handles in hexadecimal. It changes nothing in the log.
-	ReceiptHandles Version = 33
-
-	// PeekScope lets the document of an API key have the scope peek. Earlier releases reject such a key.
-	PeekScope Version = 33
-
-	// PageBytes lets a query have [Query.MaxBytes]. It changes nothing in the log.
-	PageBytes Version = 33
-
-	// Diagnoses adds [QueryDiagnosis] and [QueryPayloads]. It changes nothing in the log.
-	Diagnoses Version = 33
 )
 
 // laterOps maps each command after [BaseVersion] to the version that introduced it.
@@ -369,5 +334,5 @@ func (m *Machine) valid(c *Command) bool {
 func (m *Machine) Rules() Version { return m.rules }
 
 // Upgraded reports whether the cluster was bootstrapped before log version [LaterDefaults], and so keeps
-// the queue defaults of the first release.
+// [DefaultSettings] as its queue defaults.
 func (m *Machine) Upgraded() bool { return m.defaults == DefaultSettings() }

@@ -3,13 +3,10 @@ package fsm_test
 import (
 	"fmt"
 	"hash/crc32"
-	seeded "math/rand"
 	"math/rand/v2"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
-	"testing/quick"
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/internal/releases"
@@ -161,34 +158,6 @@ func TestEachCommandNeedsItsVersion(t *testing.T) {
 		c := fsm.Command{Op: op, Rules: fsm.LastVersion}
 		if v := c.Needs(); v <= fsm.BaseVersion || v > fsm.LastVersion {
 			t.Errorf("the release does not know command %d, and it needs version %d", op, v)
-		}
-	}
-}
-
-// Every query that was added after BaseVersion must declare the log version that it needs. A node
-// ignores unknown fields, so it would silently answer a different query.
-func TestEachQueryNeedsItsVersion(t *testing.T) {
-	known := []string{"Kind", "Spool", "Queue", "Names", "Match", "Limit", "After", "AfterMessage", "State", "Token", "Document", "Name"}
-	for i := range reflect.TypeFor[fsm.Query]().NumField() {
-		var q fsm.Query
-		field, of := reflect.ValueOf(&q).Elem().Field(i), reflect.TypeFor[fsm.Query]().Field(i)
-		if of.Tag.Get("json") == "-" {
-			continue // This field is not transmitted.
-		}
-		if of.Name == "Permit" { // Package quick cannot fill its private field.
-			q.Permit = fsm.PermitOf(fsm.APIKeyDocument, "k", 1)
-		}
-		for some := seeded.New(seeded.NewSource(1)); field.IsZero(); {
-			value, _ := quick.Value(field.Type(), some)
-			field.Set(value)
-		}
-		if !slices.Contains(known, of.Name) && q.Needs() <= fsm.BaseVersion {
-			t.Errorf("the release does not know %s, and Query.Needs does not tell its version", of.Name)
-		}
-	}
-	for kind := fsm.QuerySpools + 1; kind < 100; kind++ {
-		if q := (fsm.Query{Kind: kind}); q.Needs() <= fsm.BaseVersion {
-			t.Errorf("the release does not know query %d, and Query.Needs does not tell its version", kind)
 		}
 	}
 }

@@ -109,7 +109,7 @@ kind: StatefulSet
 metadata:
   name: spoolraft
   labels: {app.kubernetes.io/name: spoolraft}
-  annotations: {spoolraft/pod-checksum: "a6692f45c37d8f7c"}
+  annotations: {spoolraft/pod-checksum: "a6725cb3369ae2de"}
 spec:
   serviceName: spoolraft-nodes
   replicas: 3

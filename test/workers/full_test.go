@@ -31,7 +31,7 @@ func fullSpool(t *testing.T, k kind, on target) {
 	var first sync.Once
 	s.proxy(func(r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, "/postpone") {
-			first.Do(func() { r.URL.Path += "-is-unknown" }) // An older cluster lacks the route.
+			first.Do(func() { r.URL.Path += "-is-unknown" }) // A failed postponement becomes a release.
 		}
 	}, func(*http.Response) {})
 

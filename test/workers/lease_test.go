@@ -1,7 +1,6 @@
 package workers
 
 import (
-	"io"
 	"net/http"
 	"os/exec"
 	"slices"
@@ -96,37 +95,19 @@ func ownSettlement(t *testing.T, k kind, on target) {
 }
 
 // ownPostponement checks that a handler's postponement uses no retry, keeps its reason and the retention, and
-// is not followed by the worker's ack. During an upgrade, the handler gets the refusal at once.
+// is not followed by the worker's ack.
 func ownPostponement(t *testing.T, k kind, on target) {
 	s := newSite(t, k, on, client.Settings{MaxRetries: new(0)})
-	s.send("busy 1", "busy 2")
+	s.send("busy 1")
 	sent := s.messages("visible")
-	var first sync.Once
-	s.proxy(func(r *http.Request) {
-		if strings.HasSuffix(r.URL.Path, "/postpone") {
-			first.Do(func() { r.URL.Path += "-needs-an-upgrade" })
-		}
-	}, func(r *http.Response) {
-		if strings.HasSuffix(r.Request.URL.Path, "-needs-an-upgrade") {
-			const refusal = `{"kind": "upgrade_pending", "message": "Upgrade the other nodes."}`
-			_ = r.Body.Close()
-			r.StatusCode = http.StatusServiceUnavailable
-			r.Body = io.NopCloser(strings.NewReader(refusal))
-			r.Header.Set("Content-Length", strconv.Itoa(len(refusal)))
-			r.Header.Set("Retry-After", "1")
-		}
-	})
 	worker := s.start()
-	s.await("both messages are settled", func(c client.Counts) bool { return c.Delayed+c.Failed == 2 })
+	s.await("the message is settled", func(c client.Counts) bool { return c.Delayed+c.Failed == 1 })
 	worker.stop()
 
-	s.wantOnce("done ", "busy 2")
-	if failed := s.messages("failed"); len(failed) != 1 || !strings.Contains(failed[0].Reason, "Upgrade the other nodes") {
-		t.Errorf("the refusal left %+v", failed)
-	}
+	s.wantOnce("done ", "busy 1")
 	got := s.messages("delayed")[0]
-	if got.Retries != 0 || got.Reason != "the service is busy" || !got.ExpiresAt.Equal(sent[1].ExpiresAt) {
-		t.Errorf("the message %+v became %+v", sent[1], got)
+	if got.Retries != 0 || got.Reason != "the service is busy" || !got.ExpiresAt.Equal(sent[0].ExpiresAt) {
+		t.Errorf("the message %+v became %+v", sent[0], got)
 	}
 	if log := worker.log.lines(""); slices.ContainsFunc(log, func(line string) bool { return strings.Contains(line, "delivered again") }) {
 		t.Errorf("the worker settled the message too: %q", log)

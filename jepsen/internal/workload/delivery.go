@@ -140,9 +140,7 @@ func (w *retries) handle(s resolver, got *history.Op, d history.Delivery) {
 	case 2:
 		r.Kind, r.DelaySeconds = history.Release, s.Dice.Weighted(80, 20)
 	case 3:
-		if got.Queue != deadQueue { // Never fail a dead letter, because a cluster before log version 28 would then forget which queue it came from.
-			r.Kind, r.Reason = history.Fail, s.name("declined")
-		}
+		r.Kind, r.Reason = history.Fail, s.name("declined")
 	case 4:
 		r.Kind = history.Discard
 	case 5:

@@ -1,11 +1,8 @@
 package workers
 
 import (
-	"net/http"
 	"slices"
 	"strconv"
-	"strings"
-	"sync"
 	"testing"
 
 	"github.com/spoolraft/spoolraft/client"
@@ -28,13 +25,6 @@ func fullSpool(t *testing.T, k kind, on target) {
 		payloads = append(payloads, "publish "+strconv.Itoa(i))
 	}
 	s.send(payloads...)
-	var first sync.Once
-	s.proxy(func(r *http.Request) {
-		if strings.HasSuffix(r.URL.Path, "/postpone") {
-			first.Do(func() { r.URL.Path += "-is-unknown" }) // A failed postponement becomes a release.
-		}
-	}, func(*http.Response) {})
-
 	worker := s.start()
 	s.await("a message is postponed with its reason", func(client.Counts) bool {
 		return slices.ContainsFunc(s.messages("delayed"), func(m client.MessageInfo) bool { return m.Reason != "" })

@@ -274,7 +274,7 @@ var ServerBugs = []Bug{{
 	Name: "keys-forgotten-by-the-next-leader", Breaks: "a new leader initialises the machine once more, which forgets every key",
 	Rules: []string{"keys", "requests", "reads"},
 	Edits: []Edit{
-		{"cluster/internal/leadership/role.go", "l.cfg.Replica.Sealer(); !ok", "OLD || BUG"},
+		{"cluster/internal/leadership/role.go", "l.cfg.Replica.Sealer(); !initialized", "OLD || BUG"},
 		{"fsm/machine.go", "func (m *Machine) init(c *Command) Result {", "OLD if BUG { for _, q := range m.queues.Values() { q = m.own(q); q.claims = newDedupClaims(); sp, _ := m.spools.Get(q.spool); m.done(m.ownSpool(sp), q) } }"},
 	},
 }, {
@@ -301,10 +301,6 @@ var ServerBugs = []Bug{{
 	Name: "log-time-freezes", Breaks: "log time stands still after the clocks were set back",
 	Rules: []string{"time", "progress"},
 	Edits: []Edit{{"cluster/internal/replica/slewing.go", "return s.slewedAt(time.Now()).UnixMilli()", "if BUG { return s.appliedMs }; OLD"}},
-}, {
-	Name: "missing-file-stops-the-cluster", Breaks: "a voter gets only whole snapshots while another is down, which a leader with a missing file cannot send",
-	Rules: []string{"progress"},
-	Edits: []Edit{{"cluster/internal/repair/outline.go", "return !r.isOldVoter(to) || r.surveyWithout(to).outlinesOldVoter()", "if BUG { return !r.isOldVoter(to) && r.surveyWithout(to).allReachable }; OLD"}},
 }, {
 	Name: "move-swaps-the-payload", Breaks: "a move changes the last byte of the payload",
 	Run: "--workload delivery --time 6s --rate 150 --patience 15s --seed 1", Checkers: []string{"envelopes"},

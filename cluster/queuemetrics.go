@@ -164,7 +164,9 @@ func sumBySpool(image *fsm.Image, queues []*queueSample) map[string]*spoolSample
 		s.queues++
 		s.stuck += q.stuck
 		s.waitingMs, s.blockedMs = max(s.waitingMs, q.waitingMs), max(s.blockedMs, q.blockedMs)
-		s.blockedRatio = max(s.blockedRatio, float64(q.blockedMs)/float64(q.retentionMs))
+		if q.retentionMs > 0 {
+			s.blockedRatio = max(s.blockedRatio, float64(q.blockedMs)/float64(q.retentionMs))
+		}
 		if q.holdsDeadLetters {
 			s.deadLetters += q.stats.Total
 		}

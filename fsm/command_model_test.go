@@ -310,7 +310,7 @@ func patch(t *rapid.T) fsm.Patch {
 		p.To.DedupWindowSeconds = oneOf[uint32](t, "window", 0, 1, 3, 10, 120, 604_800)
 	}
 	if set(fsm.FieldRetention) {
-		p.To.RetentionSeconds = oneOf[uint32](t, "retention", 60, 60, 60, 61, 120, 1_209_600)
+		p.To.RetentionSeconds = oneOf[uint32](t, "retention", 60, 60, 60, 0, 61, 120, 1_209_600)
 	}
 	if set(fsm.FieldRecvRateLimit) && oneOf(t, "limited", true, false) {
 		p.To.RecvRateLimit = fsm.RateLimit{

@@ -16,6 +16,7 @@ func (c *Command) valid() bool {
 		has&hasPayload != 0 && c.sentBytes() > MaxPayloadBytes,
 		has&hasPatch != 0 && !c.Patch.Valid(),
 		has&hasRules != 0 && (c.Rules <= BaseVersion || c.Patch.Set&^baseFields != 0), // An upgrade command can set new defaults for queue settings, but only for the settings of BaseVersion.
+		has&hasRules != 0 && c.Patch.needs() > c.Rules,
 		has&hasTime != 0 && c.AtMs < 0,
 		has&hasCount != 0 && (c.Count < 1 || c.Count > MaxReceiveCount),
 		has&hasMaxBytes != 0 && c.MaxBytes > MaxPayloadBytes,

@@ -42,7 +42,7 @@ func (m *Machine) catchUpFor(c *Command) bool {
 		if !ok {
 			return true
 		}
-		next := c.Patch.apply(q.settings)
+		next := m.patched(q.settings, c.Patch)
 		return !q.changesExpiry(next) || m.catchUpQueue(q.number, func() bool { return false }) || q.raisesAtOnce(next)
 	case OpPurge:
 		return !ok || m.catchUpQueue(q.number, func() bool { return false })

@@ -140,7 +140,7 @@ func (o *overlap) pileUp(t *rapid.T) {
 
 // entries returns log entries with each kind of command that depends on overdue expiries.
 func (o *overlap) entries(t *rapid.T) [][]fsm.Command {
-	seconds := oneOf[uint32](t, "new retention", 60, 90, 300)
+	seconds := oneOf[uint32](t, "new retention", 60, 90, 300, 0)
 	twoSends := []fsm.Command{o.keyedSend(largePayload), o.keyedSend(largePayload)}
 	return [][]fsm.Command{
 		{retainFor(fsm.OpUpdateQueue, seconds)},

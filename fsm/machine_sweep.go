@@ -161,3 +161,12 @@ func (m *Machine) NextDueMs() (dueMs int64, ok bool) {
 	}
 	return dueMs, true
 }
+
+// Expired is a number of messages that retention has deleted from a queue.
+type Expired struct {
+	Spool, Queue string
+	Messages     uint64
+}
+
+// Expired returns what retention has deleted while the last batch was applied. A queue may appear several times.
+func (m *Machine) Expired() []Expired { return m.expired }

@@ -57,7 +57,7 @@ func (q *queue) shelter(x *message, nowMs int64) {
 		x.sheltered = true
 	}
 	if x.sheltered && x.dueMs == 0 {
-		x.dueMs = nowMs + q.retentionMs
+		x.dueMs = nowMs + min(q.retentionMs, MaxLeaseTimeoutSeconds*1000)
 	}
 }
 
@@ -199,6 +199,7 @@ func (q *queue) expireMessage(number uint64, x message, nowMs int64) (message, b
 	if !q.failsAtExpiry(&x) {
 		q.remove(number, x, departure{how: EndedExpired, atMs: q.expiresAtMs(x)})
 		q.totals.Expired++
+		q.untoldExpiries++
 		return x, false
 	}
 	if x.state != StateFailed {

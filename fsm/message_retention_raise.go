@@ -29,8 +29,11 @@ func (r Raise) firstSavedMs() int64 {
 
 // retentionEndAfter returns when a retention that starts at startMs ends. A later start never ends earlier.
 func (q *queue) retentionEndAfter(startMs int64) int64 {
-	if startMs < q.raise.firstSavedMs() {
+	switch {
+	case startMs < q.raise.firstSavedMs():
 		return startMs + q.raise.FormerMs
+	case q.retentionMs == never:
+		return never
 	}
 	return startMs + q.retentionMs
 }
@@ -41,15 +44,14 @@ func (q *queue) canRaise() bool { return q.rules >= BoundedWork && !q.raise.pend
 
 // raisesAtOnce reports whether new settings change expiry only by a raise that the queue can take now.
 func (q *queue) raisesAtOnce(next Settings) bool {
-	raises := next.RetentionSeconds > q.settings.RetentionSeconds
+	raises := spanMs(next.RetentionSeconds) > spanMs(q.settings.RetentionSeconds)
 	next.RetentionSeconds = q.settings.RetentionSeconds
 	return raises && !q.changesExpiry(next) && q.canRaise()
 }
 
-// raisesLimitAtOnce is like [queue.raisesAtOnce] for a spool's limit on retention, where 0 means no limit.
+// raisesLimitAtOnce is like [queue.raisesAtOnce] for a spool's limit on retention.
 func (m *Machine) raisesLimitAtOnce(sp *spool, limit uint32) bool {
-	was := sp.caps.MaxRetentionSeconds
-	if raises := was != 0 && (limit == 0 || limit > was); !raises || m.rules < BoundedWork {
+	if raises := spanMs(limit) > spanMs(sp.caps.MaxRetentionSeconds); !raises || m.rules < BoundedWork {
 		return false
 	}
 	for _, number := range sp.queues.Values() {

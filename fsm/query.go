@@ -31,7 +31,7 @@ type QueueInfo struct {
 	CreatedAtMs               int64
 	State                     QueueState
 	Settings                  Settings
-	EffectiveRetentionSeconds uint32
+	EffectiveRetentionSeconds uint32 // 0 if messages never expire
 }
 
 // Totals count what has happened in a queue since its creation.
@@ -107,7 +107,7 @@ type QueueStats struct {
 }
 
 // MessageInfo describes a message without its payload. Times are Unix milliseconds, and 0 if
-// they do not apply. ExpiresAtMs is always set.
+// they do not apply.
 type MessageInfo struct {
 	ID               MessageID
 	State            MessageState

@@ -177,7 +177,7 @@ func (q *queue) deliveryStats(s *Stats, nowMs int64) {
 	s.Tenants, s.QuietSinceMs = uint64(q.tenants.len()), q.quietSinceMs(nowMs)
 	s.OldestActiveMs = earlier(visibleMs, earlier(due(q.pending.Min()), due(q.sheltered.Min())))
 	if first, ok := q.failedKept.Min(); ok && !q.settings.DeadLetterExpired {
-		s.FailedExpiresAtMs = q.retentionEndAfter(first.atMs)
+		s.FailedExpiresAtMs = unlessNever(q.retentionEndAfter(first.atMs))
 	}
 }
 
@@ -304,7 +304,7 @@ func (m *Machine) inspect(nowMs int64, q *Query, a *Answer) {
 func (q *queue) describe(number uint64, x message, nowMs int64) MessageInfo {
 	info := MessageInfo{
 		ID: MessageID{q.number, number}, State: x.state, Retries: uint32(x.retries), Moves: x.moves,
-		CreatedAtMs: x.createdAtMs, ExpiresAtMs: q.expiresAtMs(x), Origin: q.origin(number), Reason: q.reason(number),
+		CreatedAtMs: x.createdAtMs, ExpiresAtMs: unlessNever(q.expiresAtMs(x)), Origin: q.origin(number), Reason: q.reason(number),
 		Publication: q.publication(number, &x), Tenant: q.tenants.name(x.tenant), Priority: x.priority,
 	}
 	if q.rules >= Trails {

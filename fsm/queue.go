@@ -22,8 +22,10 @@ type queue struct {
 	nextMessage uint64
 	ids         IDSpace
 	rateMicros  int64 // the time at which the token bucket of the receive rate limit is full again; see [queue.allowance]
-	retentionMs int64 // the effective retention: the setting or the spool's limit, whichever is lower
-	totals      Totals
+	retentionMs int64 // the effective retention: the setting or the spool's limit, whichever is lower, or never
+
+	untoldExpiries uint64 // deletions that [Machine.count] has yet to pass on to [Machine.Expired]; not part of the replicated state
+	totals         Totals
 
 	messages  messageStore
 	payloads  payloadStore

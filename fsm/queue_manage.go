@@ -1,13 +1,25 @@
 package fsm
 
 // retentionMs returns the effective retention: the queue's setting or the spool's limit, whichever is
-// lower.
+// lower. It is [never] if neither is set.
 func retentionMs(sp *spool, s *Settings) int64 {
-	seconds := s.RetentionSeconds
-	if limit := sp.caps.MaxRetentionSeconds; limit > 0 {
-		seconds = min(seconds, limit)
+	return min(spanMs(s.RetentionSeconds), spanMs(sp.caps.MaxRetentionSeconds))
+}
+
+// spanMs converts a retention or its limit, for which 0 seconds mean that it never ends.
+func spanMs(seconds uint32) int64 {
+	if seconds == 0 {
+		return never
 	}
 	return int64(seconds) * 1000
+}
+
+// unlessNever returns a time or a span as results state it, with 0 for [never].
+func unlessNever(ms int64) int64 {
+	if ms == never {
+		return 0
+	}
+	return ms
 }
 
 func (m *Machine) createQueue(sp *spool, c *Command) Result {
@@ -30,7 +42,7 @@ func (m *Machine) createQueue(sp *spool, c *Command) Result {
 	}
 	defer m.shareTrails(m.trailRoom())
 	q := m.newQueue(m.nextQueue, sp.name, c.Queue, m.nowMs)
-	q.settings = c.Patch.apply(m.defaults)
+	q.settings = m.patched(m.defaults, c.Patch)
 	q.retentionMs = retentionMs(sp, &q.settings)
 	q.writeMetadata(c)
 	m.nextQueue++
@@ -50,7 +62,7 @@ func (m *Machine) updateQueue(sp *spool, c *Command) Result {
 	case c.newMetadata() != nil && c.Metadata.Revision != q.metadata.Revision:
 		return Result{Code: CodeVersionConflict, Version: q.metadata.Revision}
 	}
-	next := c.Patch.apply(q.settings)
+	next := m.patched(q.settings, c.Patch)
 	if next.Coalesce != q.settings.Coalesce {
 		return Result{Code: CodeCoalescingFixed}
 	}
@@ -147,6 +159,6 @@ func (m *Machine) purge(sp *spool, c *Command) Result {
 func (q *queue) info() *QueueInfo {
 	return &QueueInfo{
 		Name: q.name, UID: q.uid, CreatedAtMs: q.createdAtMs, State: q.state, Settings: q.settings,
-		EffectiveRetentionSeconds: uint32(q.retentionMs / 1000),
+		EffectiveRetentionSeconds: uint32(unlessNever(q.retentionMs) / 1000),
 	}
 }

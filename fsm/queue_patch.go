@@ -34,7 +34,7 @@ func (p Patch) validValues() bool {
 		valid := true
 		switch v := setting.Value(&p.To).(type) {
 		case uint32:
-			valid = v >= setting.Min && v <= setting.Max
+			valid = setting.Allows(v)
 		case string:
 			valid = v == "" || ValidName(v)
 		case RateLimit:
@@ -58,6 +58,9 @@ func (p Patch) needs() (v Version) {
 		if setting.firstMax > 0 && setting.Value(&p.To).(uint32) > setting.firstMax {
 			v = max(v, WideSettings)
 		}
+		if setting.IsZero(&p.To) {
+			v = max(v, setting.zeroSince)
+		}
 	}
 	return v
 }
@@ -70,6 +73,17 @@ func (p Patch) apply(s Settings) Settings {
 		setting.copy(&s, &p.To)
 	}
 	return s
+}
+
+// patched returns a queue's settings after a patch.
+func (m *Machine) patched(s Settings, p Patch) Settings {
+	next := p.apply(s)
+	gainsDeadLetterQueue := s.DeadLetterQueue == "" && next.DeadLetterQueue != ""
+	unmentioned := p.Set&FieldDeadLetterExpired == 0
+	if gainsDeadLetterQueue && unmentioned && m.rules >= ExpiredDeadLetters {
+		next.DeadLetterExpired = true
+	}
+	return next
 }
 
 func appendPatch(dst []byte, p Patch) []byte {

@@ -35,7 +35,7 @@ type Settings struct {
 	LeaseTimeoutSeconds uint32 // 0: leases never expire
 	MaxRetries          uint32
 	DedupWindowSeconds  uint32 // 0: keyed sends are refused
-	RetentionSeconds    uint32
+	RetentionSeconds    uint32 // 0: messages never expire
 	RecvRateLimit       RateLimit
 	Paused              bool `json:",omitempty"` // if set, receives return no message; all other operations work as usual
 
@@ -44,7 +44,7 @@ type Settings struct {
 	UnlimitedRetries bool    `json:",omitempty"` // if set, MaxRetries is ignored
 
 	// DeadLetterExpired makes a message fail at the end of its retention, instead of being deleted. It
-	// requires a DeadLetterQueue, and is turned off when the DeadLetterQueue setting is removed.
+	// requires a DeadLetterQueue. It is turned off when that setting is removed, and on when it is added.
 	DeadLetterExpired bool `json:",omitempty"`
 
 	// TenantConcurrency limits how many leases each tenant can hold at once. Zero means no limit. All messages
@@ -97,7 +97,7 @@ var settingTable = []Setting{
 		accessor: at(func(s *Settings) *uint32 { return &s.MaxRetries })},
 	{Name: "dedupWindowSeconds", Field: FieldDedupWindow, Max: MaxDedupWindowSeconds,
 		accessor: at(func(s *Settings) *uint32 { return &s.DedupWindowSeconds })},
-	{Name: "retentionSeconds", Field: FieldRetention, Min: MinRetentionSeconds, Max: MaxRetentionSeconds, firstMax: 1_209_600,
+	{Name: "retentionSeconds", Field: FieldRetention, Min: MinRetentionSeconds, Max: MaxRetentionSeconds, zeroSince: NoRetention, firstMax: 1_209_600,
 		accessor: at(func(s *Settings) *uint32 { return &s.RetentionSeconds })},
 	{Name: "recvRateLimit", Field: FieldRecvRateLimit,
 		accessor: at(func(s *Settings) *RateLimit { return &s.RecvRateLimit })},
@@ -146,11 +146,15 @@ type Setting struct {
 	Name     string // the setting's name in the HTTP API and in queue files
 	Field    Field
 	Since    Version // the log version that introduced the setting, or 0 for [BaseVersion]; a setting that was added later is off at its zero value
-	Min, Max uint32  // the bounds of a uint32
+	Min, Max uint32  // the bounds of a uint32; see [Setting.Allows]
 
-	firstMax uint32 // if not 0, the maximum of [BaseVersion]; larger values need log version [WideSettings]
+	zeroSince Version // if not 0, the log version from which the value may also be 0, below Min
+	firstMax  uint32  // if not 0, the maximum of [BaseVersion]; larger values need log version [WideSettings]
 	accessor
 }
+
+// Allows reports whether v is a valid value of a numeric setting.
+func (s *Setting) Allows(v uint32) bool { return s.Min <= v && v <= s.Max || v == 0 && s.zeroSince > 0 }
 
 // accessor gives access to one field of [Settings].
 type accessor interface {

@@ -17,6 +17,7 @@ func newTrailRig(t *testing.T, rules fsm.Version) *rig {
 	r.ok(fsm.AdoptRules(rules, false))
 	r.create("dead", nil)
 	r.create("q", func(s *fsm.Settings) { s.DeadLetterQueue, s.DedupWindowSeconds, s.RetentionSeconds = "dead", 3600, 60 })
+	r.patch("q", fsm.FieldDeadLetterExpired, fsm.Settings{})
 	return r
 }
 

@@ -258,7 +258,7 @@ func (a *author) repeat(t *rapid.T) fsm.Command {
 func deliverySetup(t *rapid.T) []fsm.Command {
 	p := fsm.Patch{Set: fsm.FieldDeadLetterQueue | fsm.FieldRetention | fsm.FieldMaxRetries | fsm.FieldRetryBackoff, To: fsm.Settings{
 		DeadLetterQueue:  "b",
-		RetentionSeconds: oneOf[uint32](t, "retention", 60, 600),
+		RetentionSeconds: oneOf[uint32](t, "retention", 60, 600, 60, 0),
 		MaxRetries:       oneOf[uint32](t, "retries", 1, 0, 3),
 		RetryBackoff:     oneOf(t, "backoff", fsm.Backoff{InitialSeconds: 1, MaxSeconds: 4}, fsm.Backoff{}, fsm.Backoff{InitialSeconds: 30, MaxSeconds: 90}),
 	}}

@@ -58,6 +58,11 @@ func (b *Builder) AddSpool(r SpoolRecord) error {
 	return nil
 }
 
+// allows reports whether a state of the snapshot's log version can have the settings.
+func (b *Builder) allows(s Settings) bool {
+	return FullPatch(s).Valid() && (s.RetentionSeconds > 0 || b.m.rules >= NoRetention)
+}
+
 // AddQueue adds a queue. Queues must be added in ascending order of number, and after their spool.
 func (b *Builder) AddQueue(r QueueRecord) error {
 	if err := b.endQueue(); err != nil {
@@ -72,7 +77,7 @@ func (b *Builder) AddQueue(r QueueRecord) error {
 	switch {
 	case r.Number <= last, r.Number >= b.m.nextQueue, named, b.m.shared.pool(r.Number) != nil, !ValidName(r.Name):
 		return fmt.Errorf("queue %d (%q) is out of order, or its name is invalid or taken", r.Number, r.Name)
-	case r.State != QueueActive && r.State != QueueDraining, !FullPatch(r.Settings).Valid(), r.NextMessage == 0, r.Settings.DeadLetterQueue == r.Name,
+	case r.State != QueueActive && r.State != QueueDraining, !b.allows(r.Settings), r.NextMessage == 0, r.Settings.DeadLetterQueue == r.Name,
 		(r.Settings.DeadLetterExpired || r.Settings.Coalesce != 0) && r.Settings.DeadLetterQueue == "",
 		r.CreatedAtMs < 0, r.CreatedAtMs > b.m.nowMs, r.UnnamedGrantMs > b.m.nowMs, !r.Schedule.Unnamed.valid(b.m.nowMs), !r.Probation.valid(b.m.nowMs),
 		!r.Restart.valid(r.NextMessage, b.m.nowMs), !r.Metadata.valid(), r.Metadata.Revision == 0 && r.Metadata.Text != "":
@@ -253,7 +258,7 @@ func (b *Builder) Finish() (*Machine, error) {
 	if _, ok := b.m.spools.Get(DefaultSpool); !ok {
 		return nil, fmt.Errorf("spool %q is missing", DefaultSpool)
 	}
-	if !FullPatch(b.m.defaults).Valid() {
+	if !b.allows(b.m.defaults) {
 		return nil, errors.New("the default queue settings are invalid")
 	}
 	if got := b.m.Hash(); got != b.hash {

@@ -179,8 +179,8 @@ func (s SavedQueue) BlockedSinceMs() (ms int64, ok bool) {
 }
 
 // RetentionMs returns the queue's effective retention: its own setting or the spool's limit, whichever is
-// lower.
-func (s SavedQueue) RetentionMs() int64 { return s.q.retentionMs }
+// lower. It is 0 if messages never expire.
+func (s SavedQueue) RetentionMs() int64 { return unlessNever(s.q.retentionMs) }
 
 // Len returns the number of messages in the queue.
 func (s SavedQueue) Len() int { return s.q.messages.len() }

@@ -130,6 +130,11 @@ func (m *Machine) createTopic(sp *spool, c *Command) Result {
 	if m.topicCount >= MaxTopics {
 		return Result{Code: CodeTopicLimit, Max: MaxTopics}
 	}
+	for _, s := range c.FirstSubscribers() {
+		if code := m.checkQueues(sp.name, s); code != CodeOK && m.rules >= RequiredSubscribers {
+			return Result{Code: code}
+		}
+	}
 	t := m.addTopic(sp, m.nextQueue, c.Topic, m.nowMs, settings)
 	m.nextQueue++
 	t.writeMetadata(c)

@@ -131,12 +131,14 @@ func (m *Machine) targets(t *queue, c *Command, nowMs int64) (count uint64, last
 }
 
 // checkCopies returns the number of copies that a publish to the topic t would store. It returns a
-// rejection if the copies are too large in total, or if the topic requires a matching subscription and has
-// none.
+// rejection if the copies are too large in total, or if the topic would drop the message although nobody has
+// asked for that.
 func (m *Machine) checkCopies(t *queue, c *Command) (uint64, Result) {
 	copies, _ := m.targets(t, c, m.nowMs)
+	native := t.metadata.Revision == 0 // Only a protocol adapter writes metadata, and its protocol decides.
+	lacksSubscribers := native && len(t.topic.subscriptions) == 0 && m.rules >= RequiredSubscribers
 	switch {
-	case copies == 0 && t.topic.requireMatch:
+	case lacksSubscribers, copies == 0 && t.topic.requireMatch:
 		return 0, Result{Code: CodeNoSubscription}
 	case copies*uint64(c.sentBytes()) > MaxCopiesBytes:
 		return 0, Result{Code: CodeCopiesTooLarge, Max: MaxCopiesBytes}

@@ -37,7 +37,7 @@ func (s *Subscription) validFor(queue string) bool {
 		(s.DeadLetterQueue == "" || ValidName(s.DeadLetterQueue) && s.DeadLetterQueue != queue)
 }
 
-// Subscriber is a queue, which need not exist, with its subscription.
+// Subscriber is a queue with its subscription.
 type Subscriber struct {
 	Queue string
 	Subscription
@@ -154,6 +154,21 @@ func (m *Machine) subscribe(q *queue, c *Command) Result {
 	}
 	next := t.put(Subscriber{c.Queue, *c.Subscription}, c.Metadata)
 	return q.subscriptionResult(CodeOK, &next)
+}
+
+// checkQueues returns CodeOK if a new subscriber's queue and dead-letter queue are active.
+func (m *Machine) checkQueues(spool string, s Subscriber) Code {
+	_, state := m.subscriber(spool, s.Queue, m.nowMs)
+	target, _ := m.subscriber(spool, s.DeadLetterQueue, m.nowMs)
+	switch {
+	case state == SubscriptionQueueMissing:
+		return CodeQueueNotFound
+	case state == SubscriptionQueueDraining:
+		return CodeQueueDeleting
+	case s.DeadLetterQueue != "" && target == nil:
+		return CodeTargetNotFound
+	}
+	return CodeOK
 }
 
 // abandoned returns the subscription of a deleted queue that a topic can best spare, or nil. One that still

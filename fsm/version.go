@@ -20,7 +20,7 @@ const (
 	// LastVersion is the latest version that this program supports. The first change after a
 	// release raises it by one, and all further changes share that number until the next
 	// release.
-	LastVersion Version = 33
+	LastVersion Version = 34
 )
 
 // These constants name the changes to the machine's rules, each with the version that
@@ -191,6 +191,17 @@ const (
 
 	// PromptRetries makes a receive with [Command.NoFailedState] postpone no suspect if its leases have unlimited retries.
 	PromptRetries Version = 33
+
+	// NoRetention lets [Settings.RetentionSeconds] be 0, and makes that the default in every cluster.
+	NoRetention Version = 34
+
+	// ExpiredDeadLetters turns on [Settings.DeadLetterExpired] in a queue that gains a dead-letter queue, unless
+	// the patch says otherwise.
+	ExpiredDeadLetters Version = 34
+
+	// RequiredSubscribers refuses a publish to a native topic without subscriptions, and a new topic whose
+	// subscriptions name a queue that is not active.
+	RequiredSubscribers Version = 34
 )
 
 // laterOps maps each command after [BaseVersion] to the version that introduced it.
@@ -299,6 +310,9 @@ func (m *Machine) adoptRules(c *Command) Result {
 	startsTrails := m.rules < Trails && c.Rules >= Trails
 	startsLostCopies := m.rules < WiderSearches && c.Rules >= WiderSearches
 	startsUngroupedTimes := m.rules < UngroupedTimes && c.Rules >= UngroupedTimes
+	if m.rules < NoRetention && c.Rules >= NoRetention {
+		m.defaults.RetentionSeconds = 0
+	}
 	m.rules = c.Rules
 	m.defaults = c.Patch.apply(m.defaults)
 	for _, q := range m.queues.Values() {
@@ -334,5 +348,9 @@ func (m *Machine) valid(c *Command) bool {
 func (m *Machine) Rules() Version { return m.rules }
 
 // Upgraded reports whether the cluster was bootstrapped before log version [LaterDefaults], and so keeps
-// [DefaultSettings] as its queue defaults.
-func (m *Machine) Upgraded() bool { return m.defaults == DefaultSettings() }
+// the leases and retries of [DefaultSettings].
+func (m *Machine) Upgraded() bool {
+	first := DefaultSettings()
+	first.RetentionSeconds = m.defaults.RetentionSeconds // [NoRetention] changes it in every cluster.
+	return m.defaults == first
+}

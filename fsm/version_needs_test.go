@@ -47,6 +47,7 @@ func everyCargo() []cargo {
 		setting(27, fsm.FieldUnlimitedRetries, func(*fsm.Settings) {}),
 		setting(28, fsm.FieldDeadLetterExpired, func(*fsm.Settings) {}),
 		setting(28, fsm.FieldTenantConcurrency, func(*fsm.Settings) {}),
+		setting(34, fsm.FieldRetention, func(s *fsm.Settings) { s.RetentionSeconds = 0 }),
 		setting(30, fsm.FieldCoalesce, func(*fsm.Settings) {}),
 		{"Envelope", 27, sends, func(c *fsm.Command) { c.Envelope = fullEnvelope }},
 		{"Envelope", 28, sends, func(c *fsm.Command) { *c = withTenant(*c, "acme") }},

@@ -260,6 +260,8 @@ func TestGoldenSession32(t *testing.T) { golden(t, "session32.golden", session(t
 // TestGoldenSession33 has no SQS receives, so the tests in receive_suspect_test.go pin this version's rule.
 func TestGoldenSession33(t *testing.T) { golden(t, "session33.golden", session(t, 33)) }
 
+func TestGoldenSession34(t *testing.T) { golden(t, "session34.golden", session(t, 34)) }
+
 func session(t *testing.T, rules fsm.Version) []goldenLine {
 	m := fsm.New()
 	source := rand.NewPCG(1, 2)
@@ -328,6 +330,12 @@ func session(t *testing.T, rules fsm.Version) []goldenLine {
 		}
 		if rules >= 28 && c.Patch.Set&fsm.FieldDeadLetterQueue != 0 {
 			c.Patch.Set, c.Patch.To.DeadLetterExpired = c.Patch.Set|fsm.FieldDeadLetterExpired, below(4) > 0
+		}
+		if rules >= 34 && below(3) == 0 {
+			c.Patch.To.RetentionSeconds = 0
+		}
+		if rules >= 34 && below(2) == 0 {
+			c.Patch.Set, c.Patch.To.DeadLetterExpired = c.Patch.Set&^fsm.FieldDeadLetterExpired, false
 		}
 		if rules >= 29 && op == fsm.OpSend && below(2) == 0 {
 			c = withTenant(c, name("x", "y", "z"))

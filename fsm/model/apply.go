@@ -129,6 +129,9 @@ func (m *Model) adopt(c *fsm.Command) fsm.Result {
 				}
 			}
 		}
+		if m.rules < 34 && c.Rules >= 34 {
+			m.defaults.RetentionSeconds = 0
+		}
 		m.rules = c.Rules
 		change(&m.defaults, c.Patch)
 	}
@@ -248,7 +251,7 @@ func (m *Model) create(c *fsm.Command) fsm.Result {
 	if m.rules >= 28 {
 		q.ids.Offset = m.secret.IDOffset()
 	}
-	change(&q.settings, c.Patch)
+	m.changeSettings(q, c.Patch)
 	m.queues = append(m.queues, q)
 	info := m.info(q)
 	return fsm.Result{Queue: &info}
@@ -285,7 +288,7 @@ func (m *Model) update(c *fsm.Command) fsm.Result {
 		q.metadata = fsm.Metadata{Text: c.Metadata.Text, Revision: q.metadata.Revision + 1}
 	}
 	before := q.settings
-	change(&q.settings, c.Patch)
+	m.changeSettings(q, c.Patch)
 	if q.settings.DedupWindowSeconds != before.DedupWindowSeconds {
 		q.claims = nil
 	}
@@ -310,6 +313,16 @@ func (m *Model) lacksDeadLetterQueue(p fsm.Patch) bool {
 func lacksExpiryTarget(s fsm.Settings, p fsm.Patch) bool {
 	change(&s, p)
 	return p.Set&fsm.FieldDeadLetterExpired != 0 && p.To.DeadLetterExpired && s.DeadLetterQueue == ""
+}
+
+// changeSettings patches a queue. From log version 34 on, its first dead-letter queue also gets the expired
+// messages, unless the patch decides that.
+func (m *Model) changeSettings(q *queue, p fsm.Patch) {
+	first := q.settings.DeadLetterQueue == "" && p.Set&fsm.FieldDeadLetterQueue != 0 && p.To.DeadLetterQueue != ""
+	if first && m.rules >= 34 {
+		q.settings.DeadLetterExpired = true
+	}
+	change(&q.settings, p)
 }
 
 func change(s *fsm.Settings, p fsm.Patch) {

@@ -116,6 +116,7 @@ func wellFormedPatch(p fsm.Patch, rules fsm.Version) bool {
 	if wide {
 		lease, retries, retention = 31_536_000, 65_535, 31_536_000
 	}
+	noRetention := rules >= 34 && p.To.RetentionSeconds == 0
 	within := func(f fsm.Field, v, least, most uint64) bool {
 		return p.Set&f == 0 || least <= v && v <= most
 	}
@@ -132,7 +133,7 @@ func wellFormedPatch(p fsm.Patch, rules fsm.Version) bool {
 		within(fsm.FieldLeaseTimeout, uint64(p.To.LeaseTimeoutSeconds), 0, lease) &&
 		within(fsm.FieldMaxRetries, uint64(p.To.MaxRetries), 0, retries) &&
 		within(fsm.FieldDedupWindow, uint64(p.To.DedupWindowSeconds), 0, 604_800) &&
-		within(fsm.FieldRetention, uint64(p.To.RetentionSeconds), 60, retention) &&
+		(noRetention || within(fsm.FieldRetention, uint64(p.To.RetentionSeconds), 60, retention)) &&
 		(noRate || within(fsm.FieldRecvRateLimit, rate.IntervalMicros, 1, 3_600_000_000)) &&
 		(noRate || within(fsm.FieldRecvRateLimit, rate.Burst, 1, 1_000_000))
 }

@@ -2,6 +2,7 @@ package model
 
 import (
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/spoolraft/spoolraft/fsm"
@@ -244,11 +245,21 @@ func (m *Model) keep(q *queue, msg *message) {
 	msg.keptFromMs += (m.nowMs - msg.keptFromMs) / periodMs * periodMs
 }
 
+// effectiveRetentionSeconds returns 0 if the queue's messages never expire.
 func (m *Model) effectiveRetentionSeconds(q *queue) uint32 {
-	if limit := m.caps.MaxRetentionSeconds; limit > 0 && limit < q.settings.RetentionSeconds {
+	own, limit := q.settings.RetentionSeconds, m.caps.MaxRetentionSeconds
+	if own == 0 || limit > 0 && limit < own {
 		return limit
 	}
-	return q.settings.RetentionSeconds
+	return own
+}
+
+// reportedExpiryMs returns when a message expires, or 0 if it never does.
+func (m *Model) reportedExpiryMs(q *queue, msg *message) int64 {
+	if m.effectiveRetentionSeconds(q) == 0 {
+		return 0
+	}
+	return m.expiresAtMs(q, msg)
 }
 
 func (m *Model) expiresAtMs(q *queue, msg *message) int64 {
@@ -259,6 +270,9 @@ func (m *Model) expiresAtMs(q *queue, msg *message) int64 {
 }
 
 func (m *Model) retentionEndMs(q *queue, msg *message) int64 {
+	if m.effectiveRetentionSeconds(q) == 0 {
+		return math.MaxInt64
+	}
 	return msg.keptFromMs + int64(m.effectiveRetentionSeconds(q))*1000
 }
 

@@ -180,7 +180,7 @@ func (m *Model) item(q *queue, msg *message) fsm.MessageInfo {
 		Retries:     msg.retries,
 		Moves:       msg.moves,
 		CreatedAtMs: msg.createdAtMs,
-		ExpiresAtMs: m.expiresAtMs(q, msg),
+		ExpiresAtMs: m.reportedExpiryMs(q, msg),
 		Reason:      msg.reason,
 		Priority:    msg.priority,
 		Origin:      msg.origin,
@@ -263,7 +263,7 @@ func (m *Model) addDeliveryStats(q *queue, s *fsm.Stats) {
 		case fsm.StateFailed:
 			s.FailedGroups += heads
 			if !q.settings.DeadLetterExpired {
-				s.FailedExpiresAtMs = earliest(s.FailedExpiresAtMs, m.expiresAtMs(q, msg))
+				s.FailedExpiresAtMs = earliest(s.FailedExpiresAtMs, m.reportedExpiryMs(q, msg))
 			}
 		}
 	}

@@ -344,7 +344,7 @@ func (m *Model) lease(q *queue, msg *message, c *fsm.Command) {
 	}
 	msg.sheltered = msg.sheltered || msg.group != "" || q.settings.TenantConcurrency > 0 || q.keepsExpired(msg)
 	if msg.sheltered && msg.leaseEndMs == 0 {
-		msg.leaseEndMs = m.nowMs + int64(m.effectiveRetentionSeconds(q))*1000
+		msg.leaseEndMs = m.nowMs + int64(cmp.Or(m.effectiveRetentionSeconds(q), 31_536_000))*1000
 	}
 	switch msg.postponements = 0; {
 	case instant(c):

@@ -131,6 +131,18 @@ func (m *Model) createTopic(c *fsm.Command) fsm.Result {
 	if count >= 10_000 {
 		return fsm.Result{Code: fsm.CodeTopicLimit, Max: 10_000}
 	}
+	for _, s := range c.FirstSubscribers() {
+		q, deadLetters := m.queueNamed(s.Queue), m.queueNamed(s.DeadLetterQueue)
+		switch {
+		case m.rules < 34:
+		case q == nil:
+			return refuse(fsm.CodeQueueNotFound)
+		case q.draining:
+			return refuse(fsm.CodeQueueDeleting)
+		case s.DeadLetterQueue != "" && (deadLetters == nil || deadLetters.draining):
+			return refuse(fsm.CodeTargetNotFound)
+		}
+	}
 	m.queuesMade++
 	m.topics = append(m.topics, t)
 	for _, s := range c.FirstSubscribers() {

@@ -60,6 +60,14 @@ func sometimes[T any](a *author, n int, value T) (zero T) {
 	return zero
 }
 
+// retention returns the shortest retention, or sometimes none.
+func (a *author) retention() uint32 {
+	if since(a, fsm.NoRetention, a.oneIn(3)) {
+		return 0
+	}
+	return fsm.MinRetentionSeconds
+}
+
 // since returns the value if the log has the given version, and otherwise the zero value.
 func since[T any](a *author, v fsm.Version, value T) (zero T) {
 	if a.reference.rules() >= v {
@@ -125,7 +133,7 @@ func (a *author) patch(queue string, n int) (p fsm.Patch) {
 	}
 	p.To = fsm.Settings{
 		LeaseTimeoutSeconds: a.seconds(0), MaxRetries: uint32(a.below(4)), UnlimitedRetries: a.oneIn(5), Paused: a.oneIn(10),
-		DedupWindowSeconds: a.seconds(oneOf[uint32](a.dice, 0, fsm.MaxDedupWindowSeconds)), RetentionSeconds: fsm.MinRetentionSeconds,
+		DedupWindowSeconds: a.seconds(oneOf[uint32](a.dice, 0, fsm.MaxDedupWindowSeconds)), RetentionSeconds: a.retention(),
 		RecvRateLimit:     sometimes(a, 5, fsm.RateLimit{IntervalMicros: 300_000, Burst: uint64(1 + a.below(4))}),
 		RetryBackoff:      sometimes(a, 3, fsm.Backoff{InitialSeconds: 1, MaxSeconds: a.seconds(fsm.MaxDelaySeconds)}),
 		TenantConcurrency: sometimes(a, 3, uint32(1+a.below(3))),

@@ -62,16 +62,19 @@ func (n *Node) onResults(l *raft.Log, a *replica.Applied) {
 }
 
 // onApplied updates the memory budget, the long polls and the metrics after a batch has been applied. It
-// does not count deduplication hits in entries that were already in the log at startup, because the
-// previous process counted them.
+// does not count deduplication hits or expiries in entries that were already in the log at startup, because
+// the previous process counted them.
 func (n *Node) onApplied(b *fsm.Batch, a *replica.Applied) {
 	n.capacity.OnApplied(b, a.Results)
 	n.waits.Applied(b, a.Results)
+	if a.Index <= n.store.Held {
+		return
+	}
+	n.expiries.add(a.Expired)
 	for i := range a.Results {
-		if c := &b.Commands[i]; a.Index > n.store.Held {
-			if hits := dedupHits(c, &a.Results[i]); hits > 0 {
-				n.metrics.dedupHits.WithLabelValues(c.Spool).Add(float64(hits))
-			}
+		c := &b.Commands[i]
+		if hits := dedupHits(c, &a.Results[i]); hits > 0 {
+			n.metrics.dedupHits.WithLabelValues(c.Spool).Add(float64(hits))
 		}
 	}
 }

@@ -91,6 +91,7 @@ type Node struct {
 	snapshots  *snapshotter.Scheduler
 	repair     *repair.Repairer
 	history    *historian
+	expiries   *expiryLog
 
 	catchUpTo atomic.Pointer[uint64] // the leader's applied index at the first check of readiness, which may be 0; a slow node may never reach the latest
 	stalled   atomic.Int64           // how long this leader has been overdue with a write, as a time.Duration

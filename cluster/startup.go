@@ -145,6 +145,7 @@ func (n *Node) loops() []func(stop <-chan struct{}) {
 		n.waits.Run,       // wakes long polls when a message falls due
 		n.advanceTime,     // proposes empty entries in an idle cluster, so that the state machine's clock advances
 		n.runJobs,         // proposes the next steps of bulk jobs and of moves to dead-letter queues
+		n.expiries.run,    // logs the messages that retention deletes
 		n.history.run,     // samples the queue statistics
 	}
 }

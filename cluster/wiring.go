@@ -158,5 +158,6 @@ func (n *Node) wireBackground() {
 		Identity: n.identity, Raft: n.raft, Discovery: n.discovery, Dialer: n.dialer, Life: n.life, Log: n.log, Floor: t.minVersion,
 		Announcement: n.announcement, Requested: n.store.BootstrapRequested, StartRaft: n.run,
 	})
+	n.expiries = newExpiryLog(n.log)
 	n.history = &historian{memory: history.New(), replica: n.replica, raft: n.raft, mesh: n.mesh, ready: n.Ready, read: n.readLocal}
 }

@@ -82,8 +82,9 @@ func New(cfg Config) *Replica {
 // the proposer.
 type Applied struct {
 	Index, Term uint64
-	Committed   time.Time    // when this node knew of the commit and had fsynced the entry
-	Results     []fsm.Result // valid only during the callbacks
+	Committed   time.Time     // when this node knew of the commit and had fsynced the entry
+	Results     []fsm.Result  // valid only during the callbacks
+	Expired     []fsm.Expired // what retention has deleted
 	// AfterLate reports whether the previous batch was proposed in an earlier term, and this node applied it
 	// as the new leader. Such a batch may have committed long after it was proposed.
 	AfterLate bool
@@ -111,6 +112,7 @@ func (r *Replica) Apply(l *raft.Log) any {
 	revision := r.m.Revision()
 	r.m.OmitDeliveries(!responds)
 	r.results = r.m.ApplyInto(r.results, l.Index, *b)
+	expired := r.m.Expired()
 	r.copied += copiesMade(r.results)
 	r.slewing.note(r.m.NowMs(), committed)
 	r.index.Store(l.Index)
@@ -134,7 +136,7 @@ func (r *Replica) Apply(l *raft.Log) any {
 	if changed {
 		r.documents.Fire()
 	}
-	a := &Applied{l.Index, l.Term, committed, r.results, r.late}
+	a := &Applied{l.Index, l.Term, committed, r.results, expired, r.late}
 	r.late = r.cfg.Elected(l.Term)
 	r.cfg.OnApplied(b, a)
 	r.cfg.OnResults(l, a)

@@ -66,6 +66,8 @@ type Broker interface {
 	// SpoolState returns fsm.CodeOK, or the reason why a spool cannot be used. fsm.CodeOK may be stale, but
 	// any other code is up to date.
 	SpoolState(spool string) fsm.Code
+	// Rules returns the log version that the cluster has adopted, as far as this node knows.
+	Rules() fsm.Version
 	// Ready returns nil if a leader is known and this node has caught up. Otherwise the error
 	// explains why in plain words, and contains no addresses.
 	Ready() error

@@ -66,7 +66,7 @@ func TestRetrySettings(t *testing.T) {
 	s, _ := newDeliveryServer(t, "")
 	before := fields(t, do(s, "GET", testQueue, ""))["settings"].(map[string]any)
 	got := decode[queueJSON](t, do(s, "PATCH", testQueue, `{"retryBackoff":{"initialSeconds":2,"maxSeconds":9},"deadLetterQueue":"dead","unlimitedRetries":true}`)).Settings
-	if !strings.HasSuffix(string(got), `,"recvRateLimit":null,"retryBackoff":{"initialSeconds":2,"maxSeconds":9},"deadLetterQueue":"dead","unlimitedRetries":true}`) {
+	if !strings.HasSuffix(string(got), `,"recvRateLimit":null,"retryBackoff":{"initialSeconds":2,"maxSeconds":9},"deadLetterQueue":"dead","unlimitedRetries":true,"deadLetterExpired":true}`) {
 		t.Errorf("%s", got)
 	}
 	after := fields(t, do(s, "PATCH", testQueue, `{"retryBackoff":null,"deadLetterQueue":null,"unlimitedRetries":false}`))["settings"]
@@ -313,7 +313,7 @@ func TestGroupsAreStoredAsAPrefix(t *testing.T) {
 }
 
 func TestRedriveAndRecovery(t *testing.T) {
-	s, b := newDeliveryServer(t, "")
+	s, b := newDeliveryServer(t, `{"retentionSeconds":345600}`)
 	wantStatus(t, do(s, "POST", spoolURL+"/fail", "", headerLease, leaseOne(t, s)), 204)
 	deadLetter(t, s, b)
 	wantStatus(t, do(s, "POST", deadQueue+"/send", "has no origin"), 201)
@@ -324,12 +324,16 @@ func TestRedriveAndRecovery(t *testing.T) {
 	if !job.ToOrigin || job.PerSecond != 50 || job.Done != 1 || job.Skipped != 1 || stats.DeadLetteredTotal != 1 || stats.Visible != 1 {
 		t.Fatalf("%+v, %+v", job, stats)
 	}
+	byHandle := func(query string) func() {
+		return func() {
+			wantStatus(t, do(s, "POST", spoolURL+"/recover"+query, "", headerHandle, listedMessages(t, s, testQueue)[0].Handle), 204)
+		}
+	}
 	for name, recoverIt := range map[string]func(){
-		"handle": func() {
-			wantStatus(t, do(s, "POST", spoolURL+"/recover?restartRetention=true", "", headerHandle, listedMessages(t, s, testQueue)[0].Handle), 204)
-		},
+		"handle":                 byHandle(""),
+		"handle with the option": byHandle("?restartRetention=true"),
 		"job": func() {
-			if !decode[jobJSON](t, do(s, "PUT", testQueue+"/jobs/again", `{"action":"recover","restartRetention":true}`)).RestartRetention {
+			if !decode[jobJSON](t, do(s, "PUT", testQueue+"/jobs/again", `{"action":"recover"}`)).RestartRetention {
 				t.Error("the job does not report restartRetention")
 			}
 			b.work(1)
@@ -409,7 +413,7 @@ func TestAsOfIdentifiesAQueueCreatedAfterARestore(t *testing.T) {
 }
 
 func TestFeatures(t *testing.T) {
-	const want = "[delivery expiry topics tenants schedules trail coalescing sparing deliveryTimes priorities runNow]"
+	const want = "[delivery expiry topics tenants schedules trail coalescing sparing deliveryTimes priorities runNow noRetention]"
 	s := newTestServer(t, &fakeBroker{err: fsm.ErrNoLeader, noSecret: true})
 	if got := fmt.Sprint(fields(t, do(s, "GET", "/v1/features", ""))["features"]); got != want {
 		t.Errorf("the features are %s", got)

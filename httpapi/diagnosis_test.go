@@ -21,7 +21,7 @@ func wantText(t *testing.T, body string, wanted ...string) {
 func TestAQueueExplainsItsWaitsOnRequest(t *testing.T) {
 	b := newLocalBroker()
 	s := newTestServer(t, b)
-	newQueue(t, s, `{"leaseTimeoutSeconds":0}`)
+	newQueue(t, s, `{"leaseTimeoutSeconds":0,"retentionSeconds":345600}`)
 	for range 3 {
 		wantStatus(t, do(s, "POST", testQueue+"/send", "x", "Spooler-Group", "g"), 201)
 	}

@@ -1,20 +1,29 @@
 package httpapi
 
-import "net/http"
+import (
+	"net/http"
+	"slices"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
 
 type featuresJSON struct {
 	Features []string `json:"features"`
 }
 
-// features lists what every node of a cluster supports.
-var features = featuresJSON{Features: []string{
+// baseFeatures lists what every cluster has.
+var baseFeatures = []string{
 	"delivery", "expiry", "topics", "tenants", "schedules", "trail", "coalescing", "sparing", "deliveryTimes", "priorities", "runNow",
-}}
+}
 
 func listFeatures(c *request) *problem {
 	if p := c.checkUnscoped(); p != nil {
 		return p
 	}
-	c.respondJSON(http.StatusOK, features)
+	features := slices.Clip(baseFeatures)
+	if c.s.broker.Rules() >= fsm.NoRetention {
+		features = append(features, "noRetention")
+	}
+	c.respondJSON(http.StatusOK, featuresJSON{features})
 	return nil
 }

@@ -59,7 +59,7 @@ func TestSendFlow(t *testing.T) {
 		t.Fatalf("%v %s", w.Header(), w.Body)
 	}
 	for name, want := range map[string]string{
-		headerCreatedAt: "2026-01-02T03:05:05.678Z", headerVisibleAt: "2026-01-02T03:06:05.678Z", headerExpiresAt: "2026-01-06T03:06:05.678Z", headerLeaseExpiresAt: "",
+		headerCreatedAt: "2026-01-02T03:05:05.678Z", headerVisibleAt: "2026-01-02T03:06:05.678Z", headerExpiresAt: "", headerLeaseExpiresAt: "",
 	} {
 		if got := w.Header().Get(name); got != want {
 			t.Errorf("%s is %q, want %q", name, got, want)
@@ -343,7 +343,7 @@ func TestThePagesOfStatisticsCanLeaveOutTheRestOfTheSpool(t *testing.T) {
 func TestStatsAndMessages(t *testing.T) {
 	b := newLocalBroker()
 	s := newTestServer(t, b)
-	newQueue(t, s, "")
+	newQueue(t, s, `{"retentionSeconds":345600}`)
 	wantStatus(t, do(s, "PUT", spoolURL+"/queues/empty", ""), 201)
 	for range 3 {
 		wantStatus(t, do(s, "POST", testQueue+"/send", "12345"), 201)

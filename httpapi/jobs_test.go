@@ -51,7 +51,7 @@ func TestJobFlow(t *testing.T) {
 	}
 
 	want(do(s, "PUT", testQueue+"/jobs/j2", `{"action":"recover"}`), 201,
-		map[string]any{"id": "j2", "action": "recover", "state": "failed", "status": "running", "expected": 0.0, "done": 0.0, "openedAt": at})
+		map[string]any{"id": "j2", "action": "recover", "restartRetention": true, "state": "failed", "status": "running", "expected": 0.0, "done": 0.0, "openedAt": at})
 	wantStatus(t, do(s, "DELETE", testQueue+"/jobs/j2", ""), 204)
 	if got := fields(t, do(s, "GET", testQueue+"/jobs/j2", "")); got["status"] != "stopped" {
 		t.Errorf("%v", got)
@@ -117,7 +117,7 @@ func TestFindFlow(t *testing.T) {
 	}
 	const at, until = "2026-01-02T03:04:05.678Z", "2026-01-02T03:05:05.678Z"
 	const stable = "5dc129c6-36b7-84d8-9bca-fde0305a6a82"
-	there := map[string]any{"queue": "orders", "id": "1-1", "stableId": stable, "state": "visible", "retries": 0.0, "createdAt": at, "visibleAt": at, "expiresAt": "2026-01-06T03:04:05.678Z"}
+	there := map[string]any{"queue": "orders", "id": "1-1", "stableId": stable, "state": "visible", "retries": 0.0, "createdAt": at, "visibleAt": at}
 	if got := find("?id=1-1"); !reflect.DeepEqual(got, []any{there}) {
 		t.Errorf("%v", got)
 	}

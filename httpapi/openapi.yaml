@@ -218,8 +218,8 @@ paths:
                       leaseTimeoutSeconds: 300
                       maxRetries: 10
                       dedupWindowSeconds: 3600
-                      retentionSeconds: 345600
-                      effectiveRetentionSeconds: 345600
+                      retentionSeconds: 0
+                      effectiveRetentionSeconds: 0
                       recvRateLimit: null
                 next: orders
         "400": { $ref: "#/components/responses/BadRequest" }
@@ -295,8 +295,8 @@ paths:
                         leaseTimeoutSeconds: 300
                         maxRetries: 10
                         dedupWindowSeconds: 3600
-                        retentionSeconds: 345600
-                        effectiveRetentionSeconds: 345600
+                        retentionSeconds: 0
+                        effectiveRetentionSeconds: 0
                         recvRateLimit: null
                       stats: *stats
         "400": { $ref: "#/components/responses/BadRequest" }
@@ -429,8 +429,8 @@ paths:
                   leaseTimeoutSeconds: 300
                   maxRetries: 10
                   dedupWindowSeconds: 3600
-                  retentionSeconds: 345600
-                  effectiveRetentionSeconds: 345600
+                  retentionSeconds: 0
+                  effectiveRetentionSeconds: 0
                   recvRateLimit: { intervalMicros: 1000000, burst: 10 }
                 stats: *stats
         "400": { $ref: "#/components/responses/BadRequest" }
@@ -1203,7 +1203,7 @@ paths:
     post:
       operationId: recover
       tags: [messages]
-      summary: Make a failed message visible again, with its retry count reset.
+      summary: Make a failed message visible again, with its retry count reset and its retention restarted.
       description: Requires the scope `receive`. The request has no body.
       parameters:
         - $ref: "#/components/parameters/spoolName"
@@ -2669,7 +2669,8 @@ paths:
       description: |
         Accepts any valid API key and works without a leader. `delivery` stands for attributes, groups, backoff, dead-letter queues,
         receive keys and repeatable settlements. `expiry` stands for `deadLetterExpired` and for restarts of retention that cover
-        a whole group. `topics`, `tenants`, `schedules`, `deliveryTimes`, `priorities` and `runNow` stand for those features. Ignore names that you do not know.
+        a whole group. `topics`, `tenants`, `schedules`, `deliveryTimes`, `priorities` and `runNow` stand for those features.
+        `noRetention` says that `retentionSeconds` may be 0, and is 0 by default. Ignore names that you do not know.
       responses:
         "200":
           description: The features.
@@ -2677,7 +2678,7 @@ paths:
           content:
             application/json:
               schema: { $ref: "#/components/schemas/Features" }
-              example: { features: [delivery, expiry, topics, tenants, schedules, trail, coalescing, sparing, deliveryTimes, priorities, runNow] }
+              example: { features: [delivery, expiry, topics, tenants, schedules, trail, coalescing, sparing, deliveryTimes, priorities, runNow, noRetention] }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "403": { $ref: "#/components/responses/Forbidden" }
@@ -2911,7 +2912,8 @@ components:
     restartRetention:
       name: restartRetention
       in: query
-      description: Gives the message a full retention period from now.
+      description: It has no effect, because every recovery restarts the retention.
+      deprecated: true
       schema: { type: boolean }
     leaseToken:
       name: Spooler-Lease
@@ -3127,13 +3129,13 @@ components:
         leaseTimeoutSeconds: { type: integer, minimum: 0, maximum: 31536000, description: "The lease length (visibility timeout). 0 means that leases never expire. The default is 300, or 30 in a cluster bootstrapped by the first release." }
         maxRetries: { type: integer, minimum: 0, maximum: 65535, description: "The number of retries before a message fails. The default is 10, or 5 in a cluster bootstrapped by the first release." }
         dedupWindowSeconds: { type: integer, minimum: 0, maximum: 604800, description: "How long deduplication keys are remembered. The default is 0, which rejects sends with a key." }
-        retentionSeconds: { type: integer, minimum: 60, maximum: 31536000, description: How long a message is kept after it first becomes visible. The default is 345600. }
+        retentionSeconds: { type: integer, minimum: 0, maximum: 31536000, description: "How long a message is kept after it first becomes visible, which is at least 60. With 0, the default, it never expires." }
         recvRateLimit: { $ref: "#/components/schemas/RecvRateLimit" }
         paused: { type: boolean, description: "If true, the queue looks empty to receives. Sends, settlements and retention continue." }
         retryBackoff: { $ref: "#/components/schemas/RetryBackoff" }
         deadLetterQueue: { type: [string, "null"], minLength: 1, maxLength: 128, pattern: "^[A-Za-z0-9_:-]+$", description: "Another existing queue of the spool, to which failed messages move. Null removes it." }
         unlimitedRetries: { type: boolean, description: "If true, `maxRetries` does not apply." }
-        deadLetterExpired: { type: boolean, description: "If true, a message whose retention ends moves to the dead-letter queue instead of being deleted. It requires `deadLetterQueue`, and ends when that is removed." }
+        deadLetterExpired: { type: boolean, description: "If true, a message whose retention ends moves to the dead-letter queue instead of being deleted. It requires `deadLetterQueue`. It becomes true when a queue gains one, unless the request sets it, and false when that is removed." }
         tenantConcurrency: { type: integer, minimum: 0, maximum: 1000000, description: "The maximum number of leases of each tenant. Messages without a tenant count as one tenant. The default is 0, which means no limit." }
         coalesce: { type: [string, "null"], pattern: "^(throttle|debounce)$", description: "With `throttle` or `debounce`, a new message replaces the waiting message of its group. It requires `deadLetterQueue`, and cannot change after the queue's creation." }
     Settings:
@@ -3145,7 +3147,7 @@ components:
         maxRetries: { type: integer }
         dedupWindowSeconds: { type: integer }
         retentionSeconds: { type: integer }
-        effectiveRetentionSeconds: { type: integer, format: int64, description: The smaller of the queue's retention and the spool's limit. }
+        effectiveRetentionSeconds: { type: integer, format: int64, description: "The smaller of the queue's retention and the spool's limit, or 0 if neither is set." }
         recvRateLimit: { $ref: "#/components/schemas/RecvRateLimit" }
         paused: { type: boolean, description: Absent unless the queue is paused. }
         retryBackoff: { $ref: "#/components/schemas/RetryBackoff" }
@@ -3198,12 +3200,12 @@ components:
       additionalProperties: false
       properties:
         dedupWindowSeconds: { type: integer, minimum: 0, maximum: 604800, description: "How long deduplication keys are remembered. The default is 300, and 0 rejects publishes with a key." }
-        requireMatch: { type: boolean, description: "If true, a publish that would store no copy gets 409 `no_subscription`." }
+        requireMatch: { type: boolean, description: "If true, a publish that would store no copy gets 409 `no_subscription`, as one to a topic without subscriptions always does." }
         subscriptions:
           type: object
           propertyNames: { pattern: "^[A-Za-z0-9_:-]{1,128}$" }
           additionalProperties: { $ref: "#/components/schemas/SubscriptionPut" }
-          description: Only for a creation. The topic appears with these subscriptions, by queue. A topic that exists keeps its own.
+          description: Only for a creation. The topic appears with these subscriptions, by queue. The queues must exist. A topic that exists keeps its own.
     TopicSettings:
       type: object
       additionalProperties: true
@@ -3484,7 +3486,7 @@ components:
       description: Fields that do not apply are absent.
       type: object
       additionalProperties: true
-      required: [id, state, retries, createdAt, expiresAt]
+      required: [id, state, retries, createdAt]
       properties:
         id: { $ref: "#/components/schemas/MessageId" }
         state: { $ref: "#/components/schemas/MessageState" }
@@ -3602,7 +3604,7 @@ components:
         asOf: { $ref: "#/components/schemas/AsOf" }
         toOrigin: { type: boolean, description: "For a move, instead of `to`, redrives each message to the queue in its `movedFrom`." }
         perSecond: { type: integer, minimum: 1, maximum: 1000000, description: "For a move, the maximum rate." }
-        restartRetention: { type: boolean, description: "For a recovery of failed messages, restarts each message's retention." }
+        restartRetention: { type: boolean, description: "It has no effect, because every recovery of failed messages restarts their retention." }
         includeLater: { type: boolean, description: "A recovery of delayed messages runs those in a backoff now. With this field, it also runs those that were sent for later." }
         firstId: { allOf: [{ $ref: "#/components/schemas/MessageId" }], description: "With `lastId`, selects only the messages from this id on." }
         lastId: { allOf: [{ $ref: "#/components/schemas/MessageId" }], description: "With `firstId`, selects only the messages up to this id." }

@@ -160,6 +160,9 @@ func TestSettingTableMatchesDocument(t *testing.T) {
 		if required := slices.Contains(schemas.at("Settings", "required").value.([]any), any(s.Name)); required != (s.Since == 0) {
 			t.Errorf("%s: required in responses is %v", s.Name, required)
 		}
+		if s.Allows(0) {
+			s.Min = 0
+		}
 		if s.Max > 0 && (property.text("minimum") != fmt.Sprint(s.Min) || property.text("maximum") != fmt.Sprint(s.Max)) {
 			t.Errorf("%s must have the range %d to %d", s.Name, s.Min, s.Max)
 		}

@@ -105,7 +105,7 @@ func TestSettingTableMatchesReferencePage(t *testing.T) {
 			}
 		}
 		var least, most int64
-		if _, err := fmt.Sscanf(strings.ReplaceAll(row[2], ",", ""), "%d to %d", &least, &most); err != nil {
+		if _, err := fmt.Sscanf(strings.TrimPrefix(strings.ReplaceAll(row[2], ",", ""), "0 or "), "%d to %d", &least, &most); err != nil {
 			if _, number := defaults[name].(float64); number || nested {
 				t.Errorf("%s: the page gives no range", name)
 			}

@@ -60,7 +60,7 @@ func parseSettings(body string) (fsm.Patch, error) {
 		patch.Set |= s.Field
 		switch to := s.Pointer(&patch.To).(type) {
 		case *uint32:
-			return input.Number("setting "+s.Name, value, s.Min, s.Max, to)
+			return parseNumber(s, value, to)
 		case *bool:
 			return input.Bool("setting "+s.Name, value, to)
 		case *string:
@@ -80,6 +80,16 @@ func parseSettings(body string) (fsm.Patch, error) {
 		return fsm.Patch{}, err
 	}
 	return patch, nil
+}
+
+func parseNumber(s *fsm.Setting, value string, to *uint32) error {
+	if s.Min == 0 || !s.Allows(0) {
+		return input.Number("setting "+s.Name, value, s.Min, s.Max, to)
+	}
+	if input.Number(s.Name, value, 0, s.Max, to) != nil || !s.Allows(*to) {
+		return input.Errorf("The setting %s must be a whole number from %d to %d, or 0 for none", s.Name, s.Min, s.Max)
+	}
+	return nil
 }
 
 var rateFields = []string{"intervalMicros", "burst"}

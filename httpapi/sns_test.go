@@ -339,7 +339,7 @@ func TestSNSReportsTheConditionsOfTheCluster(t *testing.T) {
 func TestSNSDoesNotRejectBecauseOfALaggingState(t *testing.T) {
 	r, _ := newSNSRig(t)
 	r.broker.lagging = r.broker.machine.ImageAt(r.broker.nowMs)
-	r.broker.apply(fsm.Command{Op: fsm.OpCreateTopic, Spool: fsm.DefaultSpool, Topic: "t2"})
+	r.broker.apply(fsm.Command{Op: fsm.OpCreateTopic, Spool: fsm.DefaultSpool, Topic: "t2", Metadata: &fsm.Metadata{Text: "{}"}})
 	r.broker.apply(fsm.Command{Op: fsm.OpUpdateTopic, Spool: fsm.DefaultSpool, Topic: "t", Metadata: &fsm.Metadata{Revision: 1, Text: `{"attributes":{"MaximumMessageSize":"300000"}}`}})
 	r.wantSNS("", "Publish&Message=x"+toTopic+"2")
 	r.wantSNS("", "Publish"+toTopic+"&Message="+strings.Repeat("x", 300_000))

@@ -38,6 +38,7 @@ func (b *sqsBroker) Do(_ context.Context, c *fsm.Command) (fsm.Result, error) {
 // Deliveries get the ids that clients saw at that time.
 func (b *sqsBroker) applyBeforeUpgrade(c fsm.Command) fsm.Result {
 	c.NoFailedState, c.Scope, c.AnyQueue = false, nil, false
+	c.Patch.Set &^= fsm.FieldDeadLetterExpired
 	c.AddressHash, c.WaitedMs, c.MayAbandon = 0, 0, false
 	if c.Op == fsm.OpSubscribe {
 		c.Subscription.DeadLetterQueue, c.Subscription.Unordered = "", false

@@ -105,6 +105,9 @@ func createTopic(c *request) *problem {
 		return problemOfInput(err)
 	}
 	result, p := c.do(&fsm.Command{Op: fsm.OpCreateTopic, Spool: c.spool, Topic: c.topic, TopicPatch: &patch, Subscribers: first})
+	if refusesQueue(result.Code) {
+		return c.problemOfSubscribers(*first)
+	}
 	if p != nil {
 		return p
 	}
@@ -116,6 +119,31 @@ func createTopic(c *request) *problem {
 	}
 	c.respondJSON(http.StatusCreated, topicOf(&fsm.TopicStats{TopicInfo: *result.Topic}))
 	return nil
+}
+
+func refusesQueue(code fsm.Code) bool {
+	return code == fsm.CodeQueueNotFound || code == fsm.CodeQueueDeleting || code == fsm.CodeTargetNotFound
+}
+
+// problemOfSubscribers names the queue for which the first subscriptions of a topic were refused.
+func (c *request) problemOfSubscribers(all fsm.Subscribers) *problem {
+	for _, s := range all {
+		for _, name := range []string{s.Queue, s.DeadLetterQueue} {
+			if name == "" {
+				continue
+			}
+			a, err := c.s.broker.Read(c.r.Context(), fsm.Query{Kind: fsm.QueryQueue, Spool: c.spool, Queue: name})
+			switch {
+			case err != nil:
+				return problemOfError(err)
+			case a.Code != fsm.CodeOK:
+				return problemOfResult(&fsm.Result{Code: a.Code}, name)
+			case a.Queues[0].State != fsm.QueueActive:
+				return problemQueueDeleting
+			}
+		}
+	}
+	return problemOfError(fsm.NotAppliedError("a subscribed queue was created at the same moment"))
 }
 
 func updateTopic(c *request) *problem {

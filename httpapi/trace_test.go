@@ -138,7 +138,7 @@ func TestMessagingAttributes(t *testing.T) {
 	provider := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans))
 	s := newTestServer(t, newLocalBroker(), func(c *Config) { c.Tracer = provider.Tracer("") })
 	wantStatus(t, do(s, "PUT", testQueue, ""), 201)
-	wantStatus(t, do(s, "PUT", spoolURL+"/topics/events", ""), 201)
+	wantStatus(t, do(s, "PUT", spoolURL+"/topics/events", `{"subscriptions":{"orders":{}}}`), 201)
 	lease := ""
 	for _, request := range []struct{ target, body, want string }{
 		{testQueue + "/send", "x", "destination.name=orders message.id=1-1 operation.name=send operation.type=send system.name=spoolraft"},

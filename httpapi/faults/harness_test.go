@@ -66,6 +66,7 @@ func (b *broker) Rejection(context.Context, uint64, fsm.Command) fsm.Result     
 func (b *broker) ConfirmPermit(context.Context) error                             { return nil }
 func (b *broker) Uninformed(context.Context) []string                             { return nil }
 func (b *broker) LeaderTimeMs() (int64, bool)                                     { return 0, true }
+func (b *broker) Rules() fsm.Version                                              { return fsm.LastVersion }
 func (b *broker) Leads() bool                                                     { return true }
 
 func (b *broker) Read(context.Context, fsm.Query) (fsm.Answer, error)      { return fsm.Answer{}, b.err }

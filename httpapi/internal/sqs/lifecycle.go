@@ -28,6 +28,7 @@ func createQueue(c *Call) *wire.Error {
 	if err := c.applyAttributes(given, meta, &command.Patch); err != nil {
 		return err
 	}
+	keepExpiry(&command.Patch, &initialSettings)
 	meta.DedupByGroup = meta.text(attrDedupScope) == "messageGroup"
 	if command.Metadata, err = meta.encode(0); err != nil {
 		return err

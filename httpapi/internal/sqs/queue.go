@@ -138,6 +138,7 @@ func (c *Call) update(change func(next *metadata, patch *fsm.Patch) *wire.Error)
 		if err := change(next, &command.Patch); err != nil {
 			return err
 		}
+		keepExpiry(&command.Patch, &q.Settings)
 		if command.Metadata, err = next.encode(q.Metadata.Revision); err != nil {
 			return err
 		}

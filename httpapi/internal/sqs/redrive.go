@@ -91,6 +91,13 @@ func (c *Call) setRedrive(text string, patch *fsm.Patch) *wire.Error {
 	return nil
 }
 
+// keepExpiry keeps a queue's first dead-letter queue from getting the expired messages too, because Amazon deletes them.
+func keepExpiry(patch *fsm.Patch, was *fsm.Settings) {
+	if was.DeadLetterQueue == "" && patch.To.DeadLetterQueue != "" {
+		patch.Set |= fsm.FieldDeadLetterExpired
+	}
+}
+
 // redriveOf returns the RedrivePolicy of a queue, or the zero value if it has none. The queue's native
 // settings are authoritative. The policy text in the metadata supplies the two things that the settings
 // cannot hold: the region in the ARN, and a policy that names the queue itself.

@@ -32,11 +32,17 @@ func rollBackAfter(binary string) func(*testing.T, []*parts.Node, server) {
 			_, err := c.FinishUpgrade(t.Context())
 			return err == nil
 		})
-		last.Kill()
+		// Without their records of each other, the members cannot tell that the directory is a stale copy.
+		for _, n := range nodes {
+			n.Kill()
+			must(t, os.RemoveAll(filepath.Join(n.Data, "members.json")))
+		}
 		must(t, os.RemoveAll(last.Data))
 		must(t, os.Rename(older, last.Data))
 		last.Binary = released
-		last.Start(t)
+		for _, n := range nodes {
+			n.Start(t)
+		}
 	}
 }
 

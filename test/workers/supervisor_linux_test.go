@@ -16,7 +16,7 @@ import (
 
 var systemCommandTests = map[string]func(*testing.T, shellSite){
 	"output": commandOutputIsComplete, "helpers": commandLeavesHelpers, "failed": commandFailsAndLeavesHelper, "hung-filter": commandWithHungFilter,
-	"jobs": commandLeavesJobs, "descendants": commandDescendants, "daemon": commandStartsDaemon, "terminal": commandPrompts, "timer": commandLeavesTimer,
+	"jobs": commandLeavesJobs, "descendants": commandDescendants, "daemon": commandStartsDaemon, "terminal": commandPrompts, "jobs-timeout": commandOutlastsTimeout,
 	"process-1": unshared(workerIsProcessOne), "unshared-output": unshared(commandOutputIsComplete), "unshared-descendants": unshared(commandDescendants),
 }
 
@@ -44,7 +44,7 @@ var (
 	}
 	outputFilters = []string{
 		`exec > >(step; cat)`,
-		`exec > >(step | gzip | gunzip); sleep 600 &`,
+		`exec > >(step | gzip | gunzip)`,
 		`exec > >(trap '' INT; step)`,
 		`exec > >(step < /dev/null & wait)`,
 		`echo config | step &`,
@@ -100,26 +100,34 @@ func commandLeavesJobs(t *testing.T, s shellSite) {
 	worker.stop()
 }
 
-// commandLeavesHelpers runs commands that exit but leave a background process that never ends. It checks
-// that the worker stops each such process, and that the process does not keep the command's message from
-// being acked.
+// commandLeavesHelpers runs commands that exit with 0 but leave a background process that never ends. It checks
+// that the worker stops each such process, and fails the message without a retry.
 func commandLeavesHelpers(t *testing.T, s shellSite) {
-	worker := s.workLeftovers(backgroundJobs, "--linger", "3")
-	if stats := s.awaitIdle(); stats.Total != 0 {
+	scripts := append([]string{
+		`sleep 600 &`,
+		`(trap 'exit 0' TERM; step) &`,
+		`(trap '' TERM; step) &`,
+		`exec > >(sort); sleep 600 &`, // The filter ends only once the sleep process is stopped.
+	}, backgroundJobs...)
+	_, err := s.UpdateQueue(t.Context(), "q", client.Settings{MaxRetries: new(5)})
+	must(t, err)
+	worker := s.workLeftovers(scripts, "--linger", "3")
+	if stats := s.awaitIdle(); stats.AckedTotal != 0 || stats.Failed != int64(len(scripts)) {
 		t.Errorf("the queue is %+v", stats.Stats)
+	}
+	for _, m := range s.messages("failed") {
+		if m.Retries != 0 || !strings.Contains(m.Reason, "outlasted --linger") {
+			t.Errorf("got %+v", m)
+		}
 	}
 	worker.awaitLog("without waiting for them")
 	worker.stop()
 }
 
-// commandLeavesTimer checks that the worker stops a leftover sleep process without waiting for it. Scripts
-// that use sleep as a timer often leave one behind. Here the sleep process also holds the input pipe of an
-// output filter (sort) open, so the filter cannot finish until the sleep process is stopped.
-func commandLeavesTimer(t *testing.T, s shellSite) {
-	s.send("order")
-	worker := s.work("q", "--linger", "600", "--", "bash", "-c", `exec > >(sort); sleep 600 & echo done now`)
-	s.awaitLines("done ", 1)
-	if stats := s.awaitIdle(); stats.Total != 0 {
+// commandOutlastsTimeout checks that a message is not acked if --timeout ends the wait for a background job.
+func commandOutlastsTimeout(t *testing.T, s shellSite) {
+	worker := s.workLeftovers(backgroundJobs, "--timeout", "2")
+	if stats := s.awaitIdle(); stats.AckedTotal != 0 || stats.Failed != int64(len(backgroundJobs)) {
 		t.Errorf("the queue is %+v", stats.Stats)
 	}
 	worker.stop()
@@ -219,10 +227,10 @@ func commandPrompts(t *testing.T, s shellSite) {
 // signals. The worker must also find and stop the leftover "sleep 600", although /proc lists that process
 // under its pid in the outer PID namespace.
 func workerIsProcessOne(t *testing.T, s shellSite) {
-	s.send("0", "3")
+	s.send("0", "3", "0 leaves a job")
 	// A zombie still accepts signals, so the loop ends only when the orphan is reaped.
-	worker := s.work("q", "--linger", "600", "--", "sh", "-c", `sleep 600 & orphan=$(sleep 0.1 > /dev/null & echo $!); while kill -0 $orphan; do sleep 0.1; done; exit $(cat)`)
-	if stats := s.awaitIdle(); stats.AckedTotal != 1 || stats.Failed != 1 {
+	worker := s.work("q", "--linger", "1", "--", "sh", "-c", `read code job; [ -z "$job" ] || sleep 600 & orphan=$(sleep 0.1 > /dev/null & echo $!); while kill -0 $orphan; do sleep 0.1; done; exit $code`)
+	if stats := s.awaitIdle(); stats.AckedTotal != 1 || stats.Failed != 2 {
 		t.Errorf("the queue is %+v", stats.Stats)
 	}
 	worker.stop()

@@ -50,8 +50,8 @@ The end of the command's standard error is stored as the failure reason.
 
 The message is settled when the processes that the command started have ended too. On Linux,
 output filters, like the gzip of "exec > >(gzip > FILE)", get as long as they need. Background
-jobs that the command did not wait for are stopped after --linger, which is logged. To retry
-the message instead, set --linger above --timeout.
+jobs that the command did not wait for are stopped after --linger. A message is never acked
+if the worker has stopped one of its processes: an exit with 0 then counts like 65.
 
 These variables describe the message, and are empty if they do not apply:
   SPOOLER_SPOOL, SPOOLER_QUEUE, SPOOLER_MESSAGE_ID, SPOOLER_MESSAGE_RETRIES,
@@ -89,7 +89,7 @@ end of --drain-timeout, stops them and releases their messages without counting 
 	c.MarkFlagsMutuallyExclusive("url", "url-file")
 	f.Var(&w.drain, "drain-timeout", "how long running commands or requests may continue after the first signal")
 	f.Var(&w.lease, "lease", "lease length, which is how long the messages of a killed worker wait (default: the queue's lease timeout)")
-	f.Var(&w.linger, "linger", "how long background jobs may continue after their command has exited")
+	f.Var(&w.linger, "linger", "how long background jobs may continue after their command has exited, before they are stopped and the message fails")
 	c.PreRun = func(*cobra.Command, []string) {
 		w.timeout, w.retryFor = term.Seconds(client.DefaultTimeout), client.DefaultRetryFor
 		w.onRetry = w.worker.NoteRetry
@@ -122,7 +122,7 @@ func (w *workFlags) run(c *cobra.Command, api *client.Client, args []string) err
 	w.worker.Config = worker.Config{
 		Spool: w.spool, Queue: args[0], Command: args[1:], Service: service, Concurrency: w.concurrency,
 		Lease: time.Duration(w.lease), Drain: time.Duration(w.drain), Timeout: time.Duration(w.commandLimit),
-		Linger: time.Duration(w.linger), LingerIsSet: c.Flags().Changed("linger"),
+		Linger: time.Duration(w.linger),
 		Stdout: c.OutOrStdout(), Stderr: c.ErrOrStderr(), JSON: w.json,
 	}
 	return w.worker.Run(c.Context(), api)

@@ -57,33 +57,23 @@ func (t *Tree) Kill() {
 
 // Finish waits for the processes that are still running after the command has exited. Output filters, such
 // as gzip in "exec > >(gzip > FILE)", may run as long as they need. All other processes are stopped once
-// the duration linger has passed. Finish reports false if ctx is canceled first.
-func (t *Tree) Finish(ctx context.Context, linger time.Duration) bool {
+// the duration linger has passed, and stopped names them. If ctx is canceled first, ended is false.
+func (t *Tree) Finish(ctx context.Context, linger time.Duration) (stopped string, ended bool) {
 	without := func(skip func(process) bool) func() []process {
 		return func() []process { return slices.DeleteFunc(t.members(), skip) }
 	}
 	var (
 		background = without(func(p process) bool { return p.filter })
 		filters    = without(func(p process) bool { return !p.filter })
+		signaled   []process
 	)
-	// A script often implements a timer by running sleep in a subshell. When the script kills that subshell,
-	// the sleep process stays behind, so do not wait for it. While a sleep process exists, do not wait for
-	// output filters either, because the sleep process may be holding their input pipes open.
-	idle := func(p process) bool { return p.name == "sleep" && !p.filter }
-	working := func() []process {
-		all := t.members()
-		if !slices.ContainsFunc(all, idle) {
-			return all
-		}
-		return slices.DeleteFunc(all, func(p process) bool { return idle(p) || p.filter })
-	}
-	for len(awaitFor(ctx, 0, t.members)) > 0 {
-		if awaitFor(ctx, linger, working); ctx.Err() != nil {
-			return false
+	for len(awaitFor(ctx, linger, t.members)) > 0 {
+		if ctx.Err() != nil {
+			return describe(signaled), false
 		}
 		// Stop background processes before waiting for the output filters (processes that read from a pipe). A
 		// background process may hold a filter's input pipe open, and so keep the filter from ending.
-		t.stop(ctx, "the command has exited without waiting for them; see --linger", background, t.signalEach)
+		signaled = append(signaled, t.stop(ctx, "the command has exited without waiting for them; see --linger", background, t.signalEach)...)
 		left := filters()
 		if len(left) == 0 {
 			break
@@ -91,19 +81,21 @@ func (t *Tree) Finish(ctx context.Context, linger time.Duration) bool {
 		t.log.Info("the command has exited, but its output is still being processed", "processes", describe(left))
 		await(ctx, filters)
 	}
-	return true
+	return describe(signaled), true
 }
 
-// stop ends the processes that the function list returns, including any that start in the meantime.
-func (t *Tree) stop(hurry context.Context, why string, list func() []process, signal func(all []process, kill bool)) {
-	left := list()
+// stop ends the processes that the function list returns, including any that start in the meantime. It returns
+// those that it found at first.
+func (t *Tree) stop(hurry context.Context, why string, list func() []process, signal func(all []process, kill bool)) (found []process) {
+	found = list()
+	left := found
 	if len(left) > 0 && hurry.Err() == nil {
 		signal(left, false)
 		t.log.Warn("stopping processes", "processes", describe(left), "reason", why)
 		left = awaitFor(hurry, killAfter, list)
 	}
 	if len(left) == 0 {
-		return
+		return found
 	}
 	t.log.Warn("killing processes", "processes", describe(left), "reason", why)
 	left = awaitFor(context.Background(), killWait, func() []process {
@@ -115,6 +107,7 @@ func (t *Tree) stop(hurry context.Context, why string, list func() []process, si
 		signal(left, true)
 		t.log.Error("processes are still running after they were killed", "processes", describe(left))
 	}
+	return found
 }
 
 // awaitFor is like [await], but gives up after the given time limit.

@@ -48,7 +48,6 @@ type workJob struct {
 	spool, queue   string
 	stdout, stderr io.Writer
 	linger         time.Duration
-	lingerIsSet    bool
 	log            *slog.Logger
 	aborted        context.Context // canceled by the second stop signal that the worker receives
 }
@@ -72,11 +71,11 @@ func (j workJob) run(ctx context.Context, d *client.Delivery) error {
 		return exit.Failure{Err: fmt.Errorf("the command could not be started, so its message was released: %w", err)}
 	}
 	defer tree.Close()
-	exited, finished := make(chan error, 1), false
+	exited, stopped, finished := make(chan error, 1), "", false
 	go func() { exited <- cmd.Wait() }()
 	select {
 	case err = <-exited:
-		finished = tree.Finish(ctx, j.lingerWithin(ctx))
+		stopped, finished = tree.Finish(ctx, j.linger)
 	case <-ctx.Done():
 	}
 	if !finished {
@@ -87,22 +86,15 @@ func (j workJob) run(ctx context.Context, d *client.Delivery) error {
 		tree.Cancel(j.aborted, cause)
 		err = cmp.Or(err, cause) // A canceled command has not done its work, even if it exits with 0.
 	}
+	if err == nil && stopped != "" {
+		// A retry would repeat the command's work, and would leave the same processes behind.
+		err = client.Permanent(fmt.Errorf("the command exited with 0, but processes outlasted --linger and were stopped; make it wait for them: %s", stopped))
+	}
 	tail.AwaitEnd(func() bool { return ctx.Err() != nil })
 	if ended, ok := errors.AsType[*exec.ExitError](err); ok && ended.ExitCode() != exitPermanent && readerIsGone(j.stdout) {
 		return exit.Failure{Err: errOutputClosed}
 	}
 	return commandError(err, tail)
-}
-
-// lingerWithin returns how long to wait for the processes that a command leaves behind. Unless --linger
-// was given, the wait is at most half of the time that remains until --timeout expires. Without this cap,
-// the wait itself could outlast a short timeout, and a command that always leaves a process behind would
-// fail in every attempt.
-func (j workJob) lingerWithin(ctx context.Context) time.Duration {
-	if deadline, ok := ctx.Deadline(); ok && !j.lingerIsSet {
-		return min(j.linger, time.Until(deadline)/2)
-	}
-	return j.linger
 }
 
 // commandError turns a command's error into the failure reason of its message. It appends as much of the

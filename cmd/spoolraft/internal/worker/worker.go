@@ -41,7 +41,6 @@ type Config struct {
 
 	Command         []string
 	Timeout, Linger time.Duration // of Command
-	LingerIsSet     bool
 
 	Stdout, Stderr io.Writer
 	JSON           bool // whether to log in JSON
@@ -95,7 +94,7 @@ func (w *Worker) Run(ctx context.Context, api *client.Client) error {
 	} else {
 		job := workJob{
 			argv: w.Command, spool: w.Spool, queue: w.Queue, stdout: w.Stdout, stderr: w.Stderr,
-			linger: w.Linger, lingerIsSet: w.LingerIsSet, log: w.log, aborted: aborted,
+			linger: w.Linger, log: w.log, aborted: aborted,
 		}
 		consumer.Handle, consumer.Timeout = w.runJob(signaled, job, api, giveUp), w.Timeout
 	}

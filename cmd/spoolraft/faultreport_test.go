@@ -93,7 +93,7 @@ func TestCasesSideBySideHaveTheSameVerdicts(t *testing.T) {
 			// The producer fails if a running copy has its number.
 			script := `mkdir "$0/$SPOOLER_TEST_PROCESS" || exit; "$@"; status=$?; rmdir "$0/$SPOOLER_TEST_PROCESS"; exit $status`
 			run := func(flags ...string) string {
-				return outcomesOf(tr.report(slices.Concat([]string{"faults", "test", "--json", "--seed", "1", "--sent", tr.sent, "--case", "none,drop,503,leader,full"},
+				return outcomesOf(tr.report(slices.Concat([]string{"faults", "test", "--json", "--seed", "1", "--sent", tr.sent, "--reports", "^refused:", "--case", "none,drop,503,leader,full"},
 					flags, []string{"--", "sh", "-c", script, t.TempDir(), tr.producer, producer}), passes))
 			}
 			if inTurn, sideBySide := run("--outage", "1s"), run("--outage", "1s", "--parallel"); inTurn != sideBySide {
@@ -108,7 +108,7 @@ func TestAKeyedImportRetriesAfterATimeout(t *testing.T) {
 	for name, command := range map[string]string{"send": "", "publish": "--topic"} {
 		t.Run(name, func(t *testing.T) {
 			tr := newTrial(t)
-			tr.report(slices.Concat([]string{"faults", "test", "--strict", "--json", "--sent", tr.sent, "--api", tr.dev(), "--case", "delay,delay-after"}, strings.Fields(command),
+			tr.report(slices.Concat([]string{"faults", "test", "--json", "--sent", tr.sent, "--api", tr.dev(), "--case", "delay,delay-after"}, strings.Fields(command),
 				[]string{"--", "sh", "-c", `"$0" "$1" "$SPOOLER_QUEUE" --lines --dedup-key run`, binary, name}), true)
 		})
 	}

@@ -56,7 +56,6 @@ func (tr trial) writeOrders(count int) {
 type trialCase struct {
 	Case, Outcome, Mistake, Remedy, Reason, Repeat, Seen, Output string
 	Sent, Stored, Injected                                       int
-	Unproven                                                     bool
 	Lost, Repeated                                               []string
 }
 
@@ -152,9 +151,11 @@ func TestFaultsTestNamesEachMistake(t *testing.T) {
 		{"-together checks-first-item", "--case items", "lost", "stored in part"},
 		{"-together checks-first-item", "--case items --topic", "lost", "stored in part"},
 		{"key-per-ten-attempts", "--case unknown", "repeated", "outside every loop"},
+		{"logs-refusals", "--case full", "lost", "--reports"},
+		{"logs-refusals", "--case full --strict=false", "lost", "--reports"},
 		{"logs-refusals", "--case full --strict", "lost", "--reports"},
 		{"logs-refusals", "--case full --reports ^failed", "lost", "--reports"},
-		{"", "--case unavailable --strict --attempt-timeout 1ms --hang-after 4s", "left-out", ""},
+		{"", "--case unavailable --attempt-timeout 1ms --hang-after 4s", "left-out", ""},
 		{"one-key", "", "lost", "a key of its own"},
 		{"changes-payload", "", "changed", "differs from its line"},
 		{"-batch", "--case 409", "left-out", ""},
@@ -172,13 +173,10 @@ func TestFaultsTestNamesEachMistake(t *testing.T) {
 	}
 }
 
-func TestFaultsTestPassesALoggedRefusal(t *testing.T) {
+func TestFaultsTestPassesAReportedRefusal(t *testing.T) {
 	tr := newTrial(t)
 	api := tr.dev()
-	if got := tr.run("--case full --api "+api, "-echo logs-refusals", true)[0]; got.Stored != 0 || !strings.Contains(got.Reason, "only its output") || got.Outcome != "passed" || !got.Unproven {
-		t.Errorf("got %+v", got)
-	}
-	if got := tr.run("--case full --reports ^refused: --api "+api, "-echo logs-refusals", true); len(got) != 1 || got[0].Unproven {
+	if got := tr.run("--case full --reports ^refused: --api "+api, "-echo logs-refusals", true); len(got) != 1 || got[0].Stored != 0 || !strings.Contains(got[0].Reason, "only its output") {
 		t.Errorf("got %+v", got)
 	}
 	r := runCLI(t, nil, "faults", "test", "--sent", tr.sent, "--api", api, "--key", "k", "--case", "full", "--reports", "attempt", "--", tr.producer, "-echo")
@@ -283,7 +281,7 @@ func TestFaultsTestLeavesNothingAfterASignal(t *testing.T) {
 func TestFaultsTestPassesAProducerThatCompletesItsBatch(t *testing.T) {
 	tr := newTrial(t)
 	tr.writeOrders(10)
-	tr.run("--strict --case items", "-together", true)
+	tr.run("--case items", "-together", true)
 }
 
 func TestFaultsTestFailsAnSQSBatchInPart(t *testing.T) {
@@ -293,7 +291,7 @@ func TestFaultsTestFailsAnSQSBatchInPart(t *testing.T) {
 	const producer = `"$0" -fsS -o /dev/null --retry 5 --retry-delay 1 "$AWS_ENDPOINT_URL_SQS" --aws-sigv4 aws:amz:us-east-1:sqs --user test:test \
 		-d Action=SendMessageBatch --data-urlencode "QueueUrl=$SQS_QUEUE_URL" $(for n in 0 1; do
 		for field in Id MessageBody MessageGroupId MessageDeduplicationId; do echo -d SendMessageBatchRequestEntry.$((n+1)).$field=order-$n; done; done)`
-	args := []string{"faults", "test", "--strict", "--json", "--fifo", "--sent", tr.sent, "--case", "items", "--", "sh", "-c", producer, testtool.Need(t, testtool.Curl)}
+	args := []string{"faults", "test", "--json", "--fifo", "--sent", tr.sent, "--case", "items", "--", "sh", "-c", producer, testtool.Need(t, testtool.Curl)}
 	if got := tr.report(args, false)[0]; got.Outcome != "lost" || got.Stored != 1 {
 		t.Errorf("got %+v", got)
 	}

@@ -26,7 +26,7 @@ Each of them covers all addresses in --api, and warns of a node that it cannot r
 A node keeps its rules and their counters across restarts.`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
-		Example: `  spoolraft faults test --strict --sent orders.txt -- ./producer
+		Example: `  spoolraft faults test --sent orders.txt -- ./producer
   spoolraft dev --faults
   spoolraft faults add drop --operation send --probability 0.3
   spoolraft faults list

@@ -37,7 +37,7 @@ func faultsTestCommand() *cobra.Command {
 	var t trialFlags
 	t.shared = faultTestFlags{options: &t.test.Options, role: "producer", cases: faulttest.ProducerCases()}
 	c := &cobra.Command{
-		Use:   "test --strict --sent FILE -- COMMAND [ARG...]",
+		Use:   "test --sent FILE -- COMMAND [ARG...]",
 		Short: "Test whether a producer is safe to retry",
 		Long: `Test whether a producer is safe to retry. This starts a temporary three-node cluster and
 runs COMMAND without faults, then once for each fault, with all together, across a killed
@@ -66,10 +66,10 @@ producer's port or database from it.
 test then removes its own queues and rules afterwards, and kills no node.
 
 The exit code is 0 if every case that applies has passed, and 1 otherwise.`,
-		Example: `  spoolraft faults test --strict --sent orders.txt -- python3 producer.py
-  spoolraft faults test --strict --sent orders.txt --parallel --junit faults.xml -- ./producer
-  spoolraft faults test --strict --sent orders.txt --case drop --seed 7 -- ./producer
-  spoolraft faults test --strict --sent orders.txt --api http://127.0.0.1:8081 --key dev -- ./producer`,
+		Example: `  spoolraft faults test --sent orders.txt -- python3 producer.py
+  spoolraft faults test --sent orders.txt --parallel --junit faults.xml -- ./producer
+  spoolraft faults test --sent orders.txt --case drop --seed 7 -- ./producer
+  spoolraft faults test --sent orders.txt --api http://127.0.0.1:8081 --key dev -- ./producer`,
 		Args: cobra.ArbitraryArgs,
 		RunE: t.run,
 	}
@@ -77,8 +77,9 @@ The exit code is 0 if every case that applies has passed, and 1 otherwise.`,
 	t.shared.register(f)
 	outage := f.Lookup("outage")
 	outage.DefValue, outage.Usage = "0", "fixed length of an outage (default: until the producer gives up; see --hang-after)"
-	f.BoolVar(&t.test.Strict, "strict", false, "count every missing line as lost, unless the producer exits with an error or matches --reports")
-	f.StringVar(&t.reports, "reports", "", "regular expression `pattern` for a line of output that reports a failed send; implies --strict")
+	f.Bool("strict", true, "has no effect, because every test is strict")
+	f.Lookup("strict").Hidden = true
+	f.StringVar(&t.reports, "reports", "", "regular expression `pattern` for a line of output that reports a failed send")
 	f.BoolVar(&t.test.Parallel, "parallel", false, "run cases side by side, for a producer of which several copies can run at once")
 	f.BoolVar(&t.test.Topic, "topic", false, "test publishes to a topic instead of sends to a queue")
 	f.DurationVar(&t.test.AttemptTimeout, "attempt-timeout", 30*time.Second, "longest time that the producer may wait for one response, up to 80s")
@@ -139,7 +140,6 @@ func (t *trialFlags) parseReports(f *pflag.FlagSet) (err error) {
 	if t.test.Reports.MatchString("") {
 		return exit.Usagef("--reports matches even an empty line, so it would excuse any loss: make it match only a failure")
 	}
-	t.test.Strict = true
 	return nil
 }
 

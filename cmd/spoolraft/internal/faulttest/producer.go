@@ -52,22 +52,19 @@ type Producer struct {
 	AttemptTimeout time.Duration
 	Hurry          context.Context // once it ends, a stopped producer gets no time to clean up
 
-	Strict  bool           // whether only an exit with an error or a match of Reports excuses a loss
 	Reports *regexp.Regexp // matches a line of output that reports a failure; may be nil
 	// Patience is how long a lasting fault waits for the producer to give up, and FullPatience is the same for a full
 	// spool. If they are zero, the length of such a fault follows from Outage.
 	Patience, FullPatience time.Duration
 
 	cluster  *tempCluster // nil if the user's cluster is used
-	routine  *printed     // see routineOutput
 	payloads *payloadReader
-	lane     int  // the number of the cluster
-	crowded  bool // whether other cases may be running
+	lane     int // the number of the cluster
 }
 
 // NewReport returns the test's empty report.
 func (t *Producer) NewReport() *Report {
-	return &Report{Seed: t.Seed, Cases: []Result{}, NotRun: ProducerCases(), strict: t.Strict, outlastRemedy: t.outlastRemedy(), role: "producer", width: 12, Heading: fmt.Sprintf("Sending %s in each case, with --seed %d.", howMany(len(t.Lines), "line"), t.Seed)}
+	return &Report{Seed: t.Seed, Cases: []Result{}, NotRun: ProducerCases(), outlastRemedy: t.outlastRemedy(), role: "producer", width: 12, Heading: fmt.Sprintf("Sending %s in each case, with --seed %d.", howMany(len(t.Lines), "line"), t.Seed)}
 }
 
 func (t *Producer) outlastRemedy() string {
@@ -80,15 +77,16 @@ func (t *Producer) outlastRemedy() string {
 // Run runs the cases. It returns an error only if the test itself failed.
 func (t *Producer) Run(ctx context.Context) error {
 	t.payloads = newPayloadReader(&t.Options)
-	a := newAgenda(t.plan(), t.Report)
+	cases := t.plan()
+	a := newAgenda(cases, t.Report)
 	var err error
 	switch {
 	case t.Target != nil:
-		err = t.runInTurn(ctx, a)
+		err = t.runInTurn(ctx, a, cases)
 	case t.Parallel:
-		err = t.runSideBySide(ctx, a)
+		err = t.runSideBySide(ctx, a, cases)
 	default:
-		err = t.withLane(ctx, 0, func(lane *Producer) error { return lane.runInTurn(ctx, a) })
+		err = t.withLane(ctx, 0, func(lane *Producer) error { return lane.runInTurn(ctx, a, cases) })
 	}
 	if errors.Is(err, errSetupFailed) {
 		err = nil
@@ -118,9 +116,9 @@ func (t *Producer) withLane(ctx context.Context, number int, run func(lane *Prod
 	})
 }
 
-// runInTurn runs the unfinished cases one after another.
-func (t *Producer) runInTurn(ctx context.Context, a *agenda) error {
-	for _, c := range a.unfinished() {
+// runInTurn runs the cases one after another.
+func (t *Producer) runInTurn(ctx context.Context, a *agenda, cases []producerCase) error {
+	for _, c := range cases {
 		if err := t.complete(ctx, a, c); err != nil {
 			return err
 		}
@@ -131,7 +129,7 @@ func (t *Producer) runInTurn(ctx context.Context, a *agenda) error {
 // complete runs a case, and gives its result to the agenda.
 func (t *Producer) complete(ctx context.Context, a *agenda, c producerCase) error {
 	began := time.Now()
-	result, err := t.runAndGuess(ctx, c)
+	result, err := t.runCase(ctx, c)
 	if err == nil && c.name == caseItems && result.Passed {
 		result, err = t.addPartialBatches(ctx, result)
 	}
@@ -152,21 +150,12 @@ func (t *Producer) complete(ctx context.Context, a *agenda, c producerCase) erro
 	return nil
 }
 
-// runAndGuess runs a case. Unless the test is strict, it then guesses whether the producer has reported its loss.
-func (t *Producer) runAndGuess(ctx context.Context, c producerCase) (Result, error) {
-	result, err := t.runCase(ctx, c)
-	if err == nil && !t.Strict && c.mayGiveUp && result.Outcome == outcomeLost {
-		return t.excuseIfLogged(ctx, c, result)
-	}
-	return result, err
-}
-
 // reportIn returns the last line of output that matches t.Reports, or "".
-func (t *Producer) reportIn(output printed) string {
+func (t *Producer) reportIn(output string) string {
 	if t.Reports == nil {
 		return ""
 	}
-	for _, line := range slices.Backward(strings.Split(output.all(), "\n")) {
+	for _, line := range slices.Backward(strings.Split(output, "\n")) {
 		if !blank(line) && t.Reports.MatchString(strings.TrimSuffix(line, "\r")) {
 			return fmt.Sprintf("%.*s", maxErrorRunes, line)
 		}

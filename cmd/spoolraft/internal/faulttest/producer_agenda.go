@@ -19,18 +19,12 @@ type agenda struct {
 }
 
 func newAgenda(cases []producerCase, report func(Result) error) *agenda {
-	return &agenda{report: report, unreported: cases, results: make(map[string]Result)}
+	return &agenda{report: report, unreported: slices.Clone(cases), results: make(map[string]Result)}
 }
 
 func (a *agenda) isFinished(c producerCase) bool {
 	_, ok := a.results[c.name]
 	return ok
-}
-
-func (a *agenda) unfinished() []producerCase {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(a.unreported), a.isFinished)
 }
 
 // finish records a result, and reports those that no unfinished case precedes.

@@ -2,7 +2,6 @@ package faulttest
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync"
 )
@@ -11,12 +10,10 @@ import (
 // and set quotas. The six outages start at once, and the other cases pass through the remaining lanes meanwhile.
 const lanes = 8
 
-// runSideBySide runs the case without faults alone, and then the others in lanes. The cases that could not be judged
-// in company come last, one after another.
-func (t *Producer) runSideBySide(ctx context.Context, a *agenda) error {
+// runSideBySide runs the case without faults alone, and then the others in lanes.
+func (t *Producer) runSideBySide(ctx context.Context, a *agenda, cases []producerCase) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	cases := a.unfinished()
 	waiting := make(chan producerCase, len(cases))
 	var others sync.WaitGroup
 	for number := 1; number < min(lanes, len(cases)); number++ {
@@ -26,7 +23,7 @@ func (t *Producer) runSideBySide(ctx context.Context, a *agenda) error {
 			}
 		})
 	}
-	stop(t.withLane(ctx, 0, func(lane *Producer) error {
+	err := t.withLane(ctx, 0, func(lane *Producer) error {
 		if cases[0].name == caseNone {
 			if err := lane.complete(ctx, a, cases[0]); err != nil {
 				return err
@@ -37,15 +34,11 @@ func (t *Producer) runSideBySide(ctx context.Context, a *agenda) error {
 			waiting <- c
 		}
 		close(waiting)
-		if err := lane.work(ctx, a, waiting); err != nil {
-			return err
-		}
-		others.Wait()
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
-		}
-		return lane.runInTurn(ctx, a)
-	}))
+		return lane.work(ctx, a, waiting)
+	})
+	if err != nil {
+		stop(err)
+	}
 	others.Wait()
 	if err := context.Cause(ctx); err != context.Canceled {
 		return err
@@ -54,8 +47,7 @@ func (t *Producer) runSideBySide(ctx context.Context, a *agenda) error {
 }
 
 // work runs waiting cases until there are no more.
-func (t Producer) work(ctx context.Context, a *agenda, waiting <-chan producerCase) error {
-	t.crowded = true
+func (t *Producer) work(ctx context.Context, a *agenda, waiting <-chan producerCase) error {
 	for {
 		select {
 		case <-ctx.Done():
@@ -64,7 +56,7 @@ func (t Producer) work(ctx context.Context, a *agenda, waiting <-chan producerCa
 			if !ok {
 				return nil
 			}
-			if err := t.complete(ctx, a, c); err != nil && !errors.Is(err, errCrowded) {
+			if err := t.complete(ctx, a, c); err != nil {
 				return err
 			}
 		}

@@ -29,7 +29,7 @@ var partialBatches = producerCase{
 // addPartialBatches takes the passed first run of the case "items", and returns the weaker result of both runs.
 func (t *Producer) addPartialBatches(ctx context.Context, first Result) (second Result, err error) {
 	if t.cluster != nil {
-		second, err = t.runAndGuess(ctx, partialBatches)
+		second, err = t.runCase(ctx, partialBatches)
 	} else {
 		second, err = t.runInOwnSpool(ctx, partialBatches)
 	}
@@ -38,10 +38,8 @@ func (t *Producer) addPartialBatches(ctx context.Context, first Result) (second 
 		return second, err
 	case second.Injected == 0:
 		first.Reason = "No batch could fail in part. With --api, the key must be able to create a spool, and the producer must use SPOOLER_SPOOL."
-		if t.Strict {
-			first.Outcome, first.Passed = outcomeLeftOut, false
-		}
-	case !second.Passed || second.Unproven:
+		first.Outcome, first.Passed = outcomeLeftOut, false
+	case !second.Passed:
 		return second, nil
 	case second.Differs():
 		first.Reason = strings.TrimSpace(fmt.Sprintf("%s At a real quota, it stored %d lines and reported the failure.", first.Reason, second.Stored))
@@ -64,7 +62,7 @@ func (t *Producer) runInOwnSpool(ctx context.Context, c producerCase) (result Re
 	} else if err != nil {
 		return result, err
 	}
-	result, err = own.runAndGuess(ctx, c)
+	result, err = own.runCase(ctx, c)
 	if failed := removeSpool(cleaning, target.Admin, target.Spool); failed != nil {
 		t.Warn(fmt.Sprintf("the spool %s could not be removed: %v", target.Spool, failed))
 	}

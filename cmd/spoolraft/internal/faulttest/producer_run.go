@@ -81,10 +81,6 @@ func (r *producerRun) produce(ctx context.Context) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	written := func() string { return "" }
-	if !r.Strict {
-		written = watchFiles(".")
-	}
 	if r.kind == killsAll {
 		r.cluster.killAllBut("")
 		r.killed = true
@@ -108,13 +104,9 @@ func (r *producerRun) produce(ctx context.Context) (Result, error) {
 		return Result{}, err
 	}
 	v, err := r.compare(ctx)
-	output := printed{stdout.String(), stderr.String(), written()}
+	output := stdout.String() + "\n" + stderr.String()
 	result := r.judge(v, ending{exit: failure, report: r.reportIn(output), outlasted: r.outlasted && r.Patience > 0, sawRecovery: r.outlasted && r.Patience == 0}, r.AttemptTimeout)
-	result.printed = output
 	result.keepOutput(both)
-	if r.Output != nil {
-		result.printed.dropRedirected()
-	}
 	if failure != nil {
 		result.Stderr = p.complaint()
 	}

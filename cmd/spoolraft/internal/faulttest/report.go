@@ -31,12 +31,11 @@ type Result struct {
 	Case    string `json:"case"`
 	Outcome string `json:"outcome"`
 	Verdict
-	Unproven  bool    `json:"unproven,omitempty"`  // whether it passed only by a guess, which --strict does not make
 	Outlasted bool    `json:"outlasted,omitempty"` // whether it was left out only because the producer never gave up
 	Attempts  int     `json:"attempts,omitempty"`  // how many timings the case sampled; Injected of them hit the handler
 	Exit      string  `json:"exit,omitempty"`      // how the program ended, unless it exited with 0
 	Stderr    string  `json:"stderr,omitempty"`    // the error that it printed
-	Seen      string  `json:"seen,omitempty"`      // what the cluster saw, which is no guess
+	Seen      string  `json:"seen,omitempty"`      // what the cluster saw
 	Mistake   string  `json:"mistake,omitempty"`   // why the case failed
 	Remedy    string  `json:"remedy,omitempty"`
 	Reason    string  `json:"reason,omitempty"`    // why the case was left out, or how it passed
@@ -45,10 +44,9 @@ type Result struct {
 	Seconds   float64 `json:"seconds"`
 	Repeat    string  `json:"repeat"` // the command that runs this case again
 
-	facts   string  // the counts, in words
-	printed printed // by a producer
-	report  string  // see [ending]
-	isCheck bool    // whether the case was not selected, and has passed as a check of the setup
+	facts   string // the counts, in words
+	report  string // see [ending]
+	isCheck bool   // whether the case was not selected, and has passed as a check of the setup
 }
 
 func (r Result) failed() bool { return !r.Passed && r.Outcome != outcomeLeftOut }
@@ -84,7 +82,6 @@ type Report struct {
 	Stopped string   `json:"stopped,omitempty"` // why the test ended early, unless a case says so
 
 	Heading       string `json:"-"` // the text before the first case
-	strict        bool
 	concluded     bool
 	outlastRemedy string // what to change if the producer never gave up
 	role          string // producer or consumer
@@ -108,9 +105,6 @@ func (t *Report) describe(r Result) (outcome string, notes []string) {
 	switch {
 	case r.Outcome == outcomeLeftOut:
 		notes = []string{r.Reason}
-	case r.Unproven:
-		outcome = "unproven"
-		notes = []string{r.facts, r.Reason, "That this line reports the loss is only a guess."}
 	case r.Outcome == outcomeError && r.Exit == "" && r.report != "":
 		notes = append(notes, "The "+t.role+" reported: "+r.report)
 	case r.Outcome == outcomeError:
@@ -128,11 +122,7 @@ func (t *Report) describe(r Result) (outcome string, notes []string) {
 // The caller first sets t.Stopped if the test has ended early.
 func (t *Report) Conclude(w io.Writer) error {
 	var passed, failed []Result
-	var unproven []string
 	for _, r := range t.Cases {
-		if r.Unproven {
-			unproven = append(unproven, r.Case)
-		}
 		if r.Passed {
 			passed = append(passed, r)
 		} else if r.failed() {
@@ -145,10 +135,6 @@ func (t *Report) Conclude(w io.Writer) error {
 	}
 	if slices.ContainsFunc(passed, func(r Result) bool { return r.Attempts > 0 }) {
 		fmt.Fprintln(w, "Cases with attempts sample timings, so they can miss a short gap. Other seeds, or more lines with a longer --kill-for, try more timings.")
-	}
-	if len(unproven) > 0 {
-		fmt.Fprintf(w, "These passes are unproven, because lines were lost and the producer exited with 0: %s.\n", strings.Join(unproven, ", "))
-		fmt.Fprintln(w, "Add --strict, and either exit with an error or give the wording of a failure to --reports.")
 	}
 	if len(failed) > 0 {
 		fmt.Fprintf(w, "To repeat a case and see the %s's output:\n  %s\n", t.role, failed[0].Repeat)
@@ -168,13 +154,12 @@ func (t *Report) Conclude(w io.Writer) error {
 // problem returns why the test cannot pass even if no case has failed, or "".
 func (t *Report) problem() string {
 	hasVerdict := slices.ContainsFunc(t.Cases, func(r Result) bool { return r.Outcome != outcomeLeftOut })
-	keepsReleasedExitCode := !t.strict && slices.ContainsFunc(t.Cases, func(r Result) bool { return r.Outlasted })
 	switch {
 	case !t.concluded:
 		return "the test did not finish"
 	case t.Stopped != "":
 		return t.Stopped
-	case !hasVerdict && !keepsReleasedExitCode:
+	case !hasVerdict:
 		return fmt.Sprintf("the case %s was left out, so nothing was tested", t.Cases[0].Case)
 	}
 	return ""

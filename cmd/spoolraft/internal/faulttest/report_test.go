@@ -40,18 +40,18 @@ func TestNoOutputBreaksTheJUnitFile(t *testing.T) {
 func TestJUnitIsGreenOnlyIfTheTestPassed(t *testing.T) {
 	results := []Result{{Outcome: outcomePassed, Verdict: Verdict{Passed: true}}, {Outcome: outcomeLost}, {Outcome: outcomeLeftOut}, {Outcome: outcomeLeftOut, Outlasted: true}}
 	for _, result := range results {
-		for facts := range 1 << 3 {
-			report := (&Producer{Strict: facts&1 != 0}).NewReport()
+		for facts := range 1 << 2 {
+			report := new(Producer).NewReport()
 			result.Case = caseUnknown
 			report.Add(result)
-			if facts&2 != 0 {
+			if facts&1 != 0 {
 				report.Stopped = "stopped by a signal"
 			}
-			passed := facts&4 != 0 && report.Conclude(io.Discard) == nil
+			passed := facts&2 != 0 && report.Conclude(io.Discard) == nil
 			suite := parseJUnit(t, report)
 			isGreen := suite.Failures+suite.Errors == 0
-			if isGreen != passed || report.Passed != passed || passed && report.Stopped != "" || suite.Tests != len(ProducerCases())+suite.Errors {
-				t.Errorf("%+v with %03b: passed is %v, but got %+v", result, facts, passed, suite)
+			if isGreen != passed || report.Passed != passed || passed && (report.Stopped != "" || !result.Passed) || suite.Tests != len(ProducerCases())+suite.Errors {
+				t.Errorf("%+v with %02b: passed is %v, but got %+v", result, facts, passed, suite)
 			}
 		}
 	}

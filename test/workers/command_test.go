@@ -125,14 +125,14 @@ func commandReason(t *testing.T, s shellSite) {
 	}
 }
 
-// commandChildren checks that a background sleep process is stopped when its command ends. It also checks
-// that the message is not acked if the command exits with 0 after its timeout.
+// commandChildren checks that a background sleep process is stopped, and that no message is acked,
+// whether the command exits with 0 before or after its timeout.
 func commandChildren(t *testing.T, s shellSite) {
 	s.send("quick", "slow")
 	worker := s.work("q", "--timeout", "5", "--concurrency", "2", "--", "sh", "-c", `(trap '' TERM; exec sleep 600) & trap 'exit 0' TERM; grep -q quick || wait`)
 	stats := s.awaitIdle()
 	worker.stop()
-	if stats.AckedTotal != 1 || stats.Failed != 1 {
+	if stats.AckedTotal != 0 || stats.Failed != 2 {
 		t.Errorf("the queue is %+v", stats.Stats)
 	}
 }

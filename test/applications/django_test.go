@@ -36,6 +36,9 @@ func TestEachCommittedDjangoTaskRuns(t *testing.T) {
 		cmd.Env = programs.env
 		return cmd
 	}
+	migrate := exec.CommandContext(t.Context(), python, "-m", "django", "migrate")
+	migrate.Env = programs.env
+	output(t, migrate)
 	c.createQueue("default", client.Settings{}) // Its short lease soon returns the tasks of the killed worker.
 	for range 2 {
 		programs.run(python, "-m", "django", "spoolraft_work", "--concurrency", "4")

@@ -1,4 +1,4 @@
-"""Real clusters of this checkout and of release 175251d, and a scripted server for what they never do."""
+"""A real cluster of this checkout, and a scripted server for what it never does."""
 
 from __future__ import annotations
 
@@ -176,18 +176,6 @@ def binary(tmp_path_factory: pytest.TempPathFactory) -> Path:
 @pytest.fixture(scope="session")
 def cluster(binary: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[str]]:
     with dev_cluster(binary, tmp_path_factory.mktemp("current"), 3) as nodes:
-        yield nodes
-
-
-@pytest.fixture(scope="session")
-def released_cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[str]]:
-    if os.environ.get("TEST_TIER") == "ci":
-        pytest.skip("needs TEST_TIER=all: builds an earlier release")
-    work = tmp_path_factory.mktemp("release")
-    unpack_release("175251d", work)  # This skips the test in a clone without the history.
-    command = ["go", "run", "./internal/releases/source", RELEASES["175251d"]]
-    source = Path(subprocess.check_output(command, cwd=ROOT, text=True).strip())
-    with dev_cluster(build(source, work), work, 1) as nodes:
         yield nodes
 
 

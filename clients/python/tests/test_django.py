@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from conftest import ROOT, need, until
+from conftest import ROOT, Spool, need, until
 
 SOURCE = str(ROOT / "clients/python/src")
 ENGINES = ["postgresql", *(["sqlite3", "mysql"] if os.environ.get("TEST_TIER") == "nightly" else [])]
@@ -37,6 +37,52 @@ def mariadb() -> Iterator[str]:
 
 def test_the_task_backend(binary: Path) -> None:
     run_tests(binary, "shop.tests", DJANGO_SETTINGS_MODULE="settings")
+
+
+class Project:
+    """A project that has no option for the backend."""
+
+    def __init__(self, path: Path, spool: Spool, *, has_database: bool = True, has_app: bool = True) -> None:
+        self._path = path
+        self._env = {**os.environ, **spool.variables, "PYTHONPATH": SOURCE, "DJANGO_SETTINGS_MODULE": "settings"}
+        databases = {"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": "db"}} if has_database else {}
+        apps = ["django_tasks", "spoolraft.django"] if has_app else ["django_tasks"]
+        tasks = {"default": {"BACKEND": "spoolraft.django.Backend"}}
+        (path / "settings.py").write_text(f"DATABASES = {databases}\nINSTALLED_APPS = {apps}\nTASKS = {tasks}")
+        (path / "shop.py").write_text("from django_tasks import task\n@task()\ndef bill(): print('billed')")
+
+    def manage(self, *arguments: str, status: int = 0) -> str:
+        command = [sys.executable, "-B", "-m", "django", *arguments]
+        run = subprocess.run(command, cwd=self._path, env=self._env, text=True, capture_output=True)
+        assert run.returncode == status, run.stderr
+        return run.stdout + run.stderr
+
+    def enqueue(self, *, status: int = 0) -> str:
+        return self.manage("shell", "-c", "import shop; shop.bill.enqueue()", status=status)
+
+
+def test_a_committed_task_survives_a_crash_by_default(spool: Spool, tmp_path: Path) -> None:
+    project = Project(tmp_path, spool)
+    assert "manage.py migrate" in project.manage("check")
+    assert "manage.py migrate" in project.enqueue(status=1)
+    project.manage("migrate")
+    assert "no issues" in project.manage("check")
+    view = "with transaction.atomic(): transaction.on_commit(lambda: os._exit(9)); shop.bill.enqueue()"
+    project.manage("shell", "-c", f"from django.db import transaction\nglobal os\nimport os, shop\n{view}", status=9)
+    assert project.manage("spoolraft_work", "--batch").count("billed") == 1
+
+
+def test_a_project_without_a_database_sends_at_once(spool: Spool, tmp_path: Path) -> None:
+    project = Project(tmp_path, spool, has_database=False)
+    assert "no issues" in project.manage("check")
+    project.enqueue()
+    assert project.manage("spoolraft_work", "--batch").count("billed") == 1
+
+
+def test_a_project_without_the_app_enqueues_nothing(spool: Spool, tmp_path: Path) -> None:
+    project = Project(tmp_path, spool, has_app=False)
+    assert "INSTALLED_APPS" in project.manage("check", status=1)
+    assert "INSTALLED_APPS" in project.enqueue(status=1)
 
 
 @pytest.mark.parametrize("engine", ENGINES)

@@ -57,7 +57,7 @@ def test_aliases_with_their_own_schemas_can_migrate(db: psycopg.Connection, tmp_
         alias: {**shared, "OPTIONS": {"options": f"-c search_path={schema}"}}
         for alias, schema in (("default", "first"), ("other", "second"))
     }
-    tasks = {"default": {"BACKEND": "spoolraft.django.Backend", "OPTIONS": {"OUTBOX": True}}}
+    tasks = {"default": {"BACKEND": "spoolraft.django.Backend"}}
     (tmp_path / "settings.py").write_text(
         f"DATABASES = {databases}\nTASKS = {tasks}\nINSTALLED_APPS = ['django_tasks', 'spoolraft.django']"
     )

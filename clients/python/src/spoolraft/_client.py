@@ -500,8 +500,7 @@ class Client:
     ) -> None:
         """Is like `release`, but stores the reason, and the delay does not restart the message's retention.
 
-        When the retention ends, the message moves to the dead-letter queue, if there is one. Until every node
-        supports postponing, the request is refused at once and the lease continues.
+        If the queue has a retention, the message moves to the dead-letter queue, if there is one, when that ends.
         """
         self._end_lease(delivery, self._requests.postpone(delivery, delay, reason), timeout)
 

@@ -14,6 +14,8 @@ from typing import Any
 
 from ._log import warn
 
+OUTBOX_ATTEMPT_FOR = 0.5  # how long a request tries to send its task; the test fixture raises it, as it has no relay
+
 
 def _loaded(name: str) -> Any:
     module = sys.modules.get(name)

@@ -61,6 +61,7 @@ class Spool:
         for name in ("_transport", "_requests"):
             override = _override(name, vars(self.client)[name])
             self._cleanup.enter_context(mock.patch.object(Client, name, override, create=True))
+        self._cleanup.enter_context(mock.patch.object(_django, "OUTBOX_ATTEMPT_FOR", 60))
         for name, value in self.env.items():
             self._cleanup.callback(_restore_variable, name, os.environ.get(name))
             os.environ[name] = value

@@ -15,4 +15,4 @@ if _shared["ENGINE"].endswith("mysql"):
 
 _names = {alias: f"{_shared['NAME']}_{alias}" for alias in ("default", "other")}
 DATABASES = {alias: {**_shared, "NAME": name, "TEST": {"NAME": name}} for alias, name in _names.items()}
-TASKS["default"]["OPTIONS"]["OUTBOX"] = True
+del TASKS["default"]["OPTIONS"]["OUTBOX"]

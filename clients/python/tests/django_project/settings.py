@@ -1,4 +1,4 @@
-"""A small project for the task backend. It uses the backport before Django 6, or if BACKPORT is set."""
+"""A small project with the outbox off. It uses the backport before Django 6, or if BACKPORT is set."""
 
 import os
 from datetime import timedelta
@@ -13,6 +13,6 @@ TASKS = {
     "default": {
         "BACKEND": "spoolraft.django.Backend",
         "QUEUES": ["default", "mail"],
-        "OPTIONS": {"KEEP_RESULTS": timedelta(days=30)},
+        "OPTIONS": {"KEEP_RESULTS": timedelta(days=30), "OUTBOX": False},
     }
 }

@@ -16,6 +16,6 @@ DATABASES = {
     }
 }
 TASKS = {
-    "default": {"BACKEND": "spoolraft.django.Backend", "QUEUES": ["default", "cost"], "OPTIONS": {"OUTBOX": True}},
-    "direct": {"BACKEND": "spoolraft.django.Backend", "QUEUES": ["cost"]},
+    "default": {"BACKEND": "spoolraft.django.Backend", "QUEUES": ["default", "cost"]},
+    "direct": {"BACKEND": "spoolraft.django.Backend", "QUEUES": ["cost"], "OPTIONS": {"OUTBOX": False}},
 }

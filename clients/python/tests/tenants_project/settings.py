@@ -11,4 +11,4 @@ TENANT_MODEL, TENANT_DOMAIN_MODEL = "customers.Customer", "customers.Domain"
 DATABASE_ROUTERS = ["django_tenants.routers.TenantSyncRouter"]
 DATABASES = {"default": {"ENGINE": "django_tenants.postgresql_backend", "NAME": "postgres"}}
 DEFAULT_AUTO_FIELD = "django.db.models.AutoField"
-TASKS = {"default": {"BACKEND": "spoolraft.django.Backend", "OPTIONS": {"OUTBOX": True}}}
+TASKS = {"default": {"BACKEND": "spoolraft.django.Backend"}}

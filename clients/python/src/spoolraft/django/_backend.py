@@ -23,10 +23,11 @@ from django.core.exceptions import ImproperlyConfigured
 from .._client import Client
 from .._errors import Error, OutcomeUnknown, Permanent, Refused
 from .._log import describe, warn
-from .._messages import Delivery, Inspected, Message, parse_optional_time
+from .._messages import Delivery, Inspected, Json, Message, parse_optional_time
 from .._state import LEASE_GONE
 from ._api import BaseTaskBackend, Status, base, exceptions, normalize_json, signals, tasks
 from ._call import call
+from ._outbox import places
 from ._record import Record, now
 from ._unsent import send_after_commit
 
@@ -45,6 +46,10 @@ OUTBOX_DEDUP_WINDOW = 3600  # outlasts most outages, after which a row whose sen
 LEASE = 60
 GROUP_BYTES = 48  # a task's id with its framing, rounded up
 MAX_PAYLOAD = 1 << 20  # the server's default
+RESULTS_RETENTION = 24 * 3600  # removes the due results that no worker has removed
+DEAD_LETTERS_RETENTION = 30 * 24 * 3600  # only for a cluster in which every queue has a retention
+
+NOT_INSTALLED = "The outbox needs its table. Add 'spoolraft.django' to INSTALLED_APPS, and run migrate."
 
 # The lowest Django priority of each level from 1 to 9. Tasks without a priority get level 3, so that a negative
 # priority can put bulk work behind them.
@@ -65,7 +70,7 @@ class Backend(BaseTaskBackend):
         self._misplaced = [name for name in OPTIONS if name in params]
         self._retries: int = self.options.get("RETRIES", 0)
         self._keep_results: timedelta = self.options.get("KEEP_RESULTS") or timedelta(0)
-        self._uses_outbox: bool = self.options.get("OUTBOX", False)
+        self._uses_outbox: bool = self.options.get("OUTBOX", bool(places.real_databases()))
         self._max_payload: int = self.options.get("MAX_PAYLOAD", MAX_PAYLOAD)
         self._shares_loop: bool = self.options.get("SHARED_LOOP", False)
         self._traces: bool = self.options.get("TRACING", False)
@@ -75,9 +80,7 @@ class Backend(BaseTaskBackend):
         errors = [checks.Error(f"TASKS[{self.alias!r}]: {text}", id="spoolraft.E001") for text in self._mistakes()]
         if errors or not self._uses_outbox:
             return errors
-        from ._outbox.places import conflict_in_requests
-
-        conflict = conflict_in_requests()
+        conflict = places.conflict_in_requests()
         return [checks.Warning(f"TASKS[{self.alias!r}]: {conflict}", id="spoolraft.W001")] if conflict else []
 
     def _mistakes(self) -> Iterator[str]:
@@ -105,11 +108,9 @@ class Backend(BaseTaskBackend):
             except ImportError as e:
                 yield str(e)
         if self._uses_outbox and not apps.is_installed("spoolraft.django"):
-            yield "OUTBOX needs its table. Add 'spoolraft.django' to INSTALLED_APPS, and run migrate."
+            yield NOT_INSTALLED
         elif self._uses_outbox:
-            from ._outbox.places import mistakes
-
-            yield from mistakes()
+            yield from places.mistakes()
         if type(self._max_payload) is not int or self._max_payload < 1:
             yield f"MAX_PAYLOAD must be a positive number of bytes, but is {self._max_payload!r}."
 
@@ -117,6 +118,8 @@ class Backend(BaseTaskBackend):
     def _outbox(self) -> Outbox | None:
         if not self._uses_outbox:
             return None
+        if not apps.is_installed("spoolraft.django"):
+            raise ImproperlyConfigured(NOT_INSTALLED)
         from ._outbox.store import Outbox  # importing it registers its model, which other projects must not see
 
         return Outbox(self.alias, self.client, self._message, self._create_queues)
@@ -142,9 +145,20 @@ class Backend(BaseTaskBackend):
 
     def _create_queues(self, timeout: float | None) -> None:
         shared = {"deadLetterQueue": DEAD_LETTERS, "leaseTimeoutSeconds": LEASE}
-        self._create_queue(DEAD_LETTERS, timeout, retentionSeconds=30 * 24 * 3600)
+        created = self._create_queue(DEAD_LETTERS, timeout)
+        if created and created["retentionSeconds"]:  # the cluster has not adopted log version 34
+            with contextlib.suppress(Refused):  # the spool may have a lower limit
+                self.client.update_queue(DEAD_LETTERS, timeout=timeout, retentionSeconds=DEAD_LETTERS_RETENTION)
         if self.supports_get_result:
-            self._create_queue(RESULTS, timeout, **shared, dedupWindowSeconds=DEDUP_WINDOW, coalesce="debounce")
+            self._create_queue(
+                RESULTS,
+                timeout,
+                **shared,
+                dedupWindowSeconds=DEDUP_WINDOW,
+                coalesce="debounce",
+                retentionSeconds=RESULTS_RETENTION,
+                deadLetterExpired=False,
+            )
         for queue in sorted(self.queues):
             self._create_queue(
                 queue,
@@ -155,14 +169,16 @@ class Backend(BaseTaskBackend):
                 maxRetries=self._retries + CRASH_RETRIES,
             )
 
-    def _create_queue(self, queue: str, timeout: float | None, **settings: Any) -> None:
+    def _create_queue(self, queue: str, timeout: float | None, **settings: Any) -> Json | None:
+        """Returns the queue's settings, or None if it existed."""
         try:
             try:
                 self.client.get_queue(queue, timeout=timeout)  # unlike a creation, this needs no admin key
+                return None
             except Error as e:
                 if e.kind != "queue_not_found":
                     raise
-                self.client.create_queue(queue, exist_ok=True, timeout=timeout, **settings)
+                return dict(self.client.create_queue(queue, exist_ok=True, timeout=timeout, **settings)["settings"])
         except Refused as e:
             if e.status == 403:
                 e.message += f" Looking up the queue {queue} needs the scope read, and creating it needs admin."
@@ -192,7 +208,7 @@ class Backend(BaseTaskBackend):
 
         if outbox := self._outbox:
             self._check_size(record, message)
-            outbox.add(record, message, announce)
+            places.even_in_async_code(lambda: outbox.add(record, message, announce))
         else:
             send_after_commit(record, lambda: self._send(client, record.queue, message), announce)
         return result
@@ -347,7 +363,8 @@ class Backend(BaseTaskBackend):
             raise NotImplementedError(f"To keep results, set TASKS[{self.alias!r}]['OPTIONS']['KEEP_RESULTS'].")
         if not TASK_ID.fullmatch(result_id := str(result_id)):
             raise exceptions.TaskResultDoesNotExist(result_id)
-        if (outbox := self._outbox) and (unsent := outbox.find(result_id)):
+        outbox = self._outbox
+        if outbox and (unsent := places.even_in_async_code(lambda: outbox.find(result_id))):
             return unsent.to_result(unsent.load_task(self.alias), Status.READY)
         # A task moves from its queue to the dead letters or the results, so reading in that order cannot miss it.
         job = next(filter(None, (self._read(queue, result_id) for queue in sorted(self.queues))), None)
@@ -382,9 +399,10 @@ def backends_with_outbox() -> list[Backend]:
     aliases = [
         alias
         for alias, params in getattr(django.conf.settings, "TASKS", {}).items()
-        if params.get("OPTIONS", {}).get("OUTBOX")
+        if params.get("OPTIONS", {}).get("OUTBOX", True)
     ]
-    return [backend for alias in aliases if isinstance(backend := tasks.task_backends[alias], Backend)]
+    backends = [tasks.task_backends[alias] for alias in aliases]
+    return [backend for backend in backends if isinstance(backend, Backend) and backend._uses_outbox]
 
 
 def _size(message: Message) -> int:

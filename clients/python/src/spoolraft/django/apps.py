@@ -1,9 +1,14 @@
-"""Lets Django find the management commands and, if a backend uses it, the outbox."""
+"""Lets Django find the management commands, the outbox and its system check."""
 
 import importlib
+from collections.abc import Collection
+from typing import Any
 
 from django.apps import AppConfig
 from django.conf import settings
+from django.core import checks
+
+from ._outbox.places import missing_tables
 
 
 class SpoolraftConfig(AppConfig):
@@ -11,11 +16,31 @@ class SpoolraftConfig(AppConfig):
     label = "spoolraft"
 
     def import_models(self) -> None:
-        """The model and its migration are not in their usual places, so that only a project with OUTBOX has them."""
+        """The model and its migration are not in their usual places, so that a project can turn the outbox off."""
         super().import_models()
         backends = getattr(settings, "TASKS", {}).values()
-        if any(backend.get("OPTIONS", {}).get("OUTBOX") for backend in backends):
+        if any(backend.get("OPTIONS", {}).get("OUTBOX", True) for backend in backends):
             self.models_module = importlib.import_module(f"{self.name}._outbox.models")
             if self.label not in settings.MIGRATION_MODULES:
                 own = {self.label: f"{self.name}._outbox.migrations"}
                 settings.MIGRATION_MODULES = {**settings.MIGRATION_MODULES, **own}
+
+    def ready(self) -> None:
+        if self.models_module:
+            checks.register(_check_tables)
+
+
+def _check_tables(databases: Collection[str] | None = None, **kwargs: Any) -> list[Any]:
+    """Only warns, because an error would also stop `migrate`."""
+    from ._backend import backends_with_outbox  # it imports Django's tasks, which need the loaded apps
+
+    if not backends_with_outbox():
+        return []
+    return [
+        checks.Warning(
+            f"The database {alias} has no table for the outbox, so enqueuing a task there raises an error.",
+            hint=remedy,
+            id="spoolraft.W002",
+        )
+        for alias, remedy in missing_tables(databases).items()
+    ]

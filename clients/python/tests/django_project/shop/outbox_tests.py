@@ -1,5 +1,6 @@
 """The outbox against a real server. These tests need outbox_settings."""
 
+import asyncio
 import contextlib
 import io
 import itertools
@@ -11,11 +12,12 @@ from unittest import mock
 
 from asgiref.sync import async_to_sync
 from django.conf import settings
+from django.core import checks
 from django.core.exceptions import ImproperlyConfigured
 from django.core.management import CommandError, call_command
 from django.db import DatabaseError, connection, connections, transaction
 from django.db.models.signals import post_delete, post_save
-from django.test import override_settings
+from django.test import TestCase, override_settings
 from opentelemetry import trace
 
 import spoolraft
@@ -23,6 +25,7 @@ from spoolraft.django._backend import GROUP_BYTES
 from spoolraft.django._outbox import places, store
 from spoolraft.django._outbox.models import rows
 from spoolraft.django._outbox.relay import Relay
+from spoolraft.testing import Spool
 
 from .tasks import echo
 from .tests import SpoolTest, backend, configured, refreshed
@@ -61,7 +64,7 @@ class OnlyOther:
         return database == "other"
 
 
-@mock.patch.multiple(store, ATTEMPT_FOR=60, HEAD_START=0)
+@mock.patch.object(store, "HEAD_START", 0)
 class OutboxTest(SpoolTest):
     def setUp(self) -> None:
         super().setUp()
@@ -70,6 +73,28 @@ class OutboxTest(SpoolTest):
     def test_the_migration_matches_the_model(self) -> None:
         assert "[X] 0001_initial" in command("showmigrations", "spoolraft")
         command("makemigrations", "--check", "--dry-run")
+
+    def test_a_database_without_the_table_is_named_and_commits_nothing(self) -> None:
+        assert checks.run_checks() == []
+        command("migrate", "spoolraft", "zero", "--database", "other")
+        self.addCleanup(command, "migrate", "spoolraft", "--database", "other")
+        advice = "migrate spoolraft --database other"
+        [warning] = checks.run_checks()
+        assert advice in warning.hint
+        assert checks.run_checks(databases=["default"]) == []
+        with self.assertRaisesRegex(ImproperlyConfigured, advice), transaction.atomic(), transaction.atomic("other"):
+            echo.enqueue()
+        assert not rows("default").exists()
+        command("migrate", "spoolraft", "--fake", "--database", "other")  # as if a router had skipped it
+        self.addCleanup(command, "migrate", "spoolraft", "zero", "--fake", "--database", "other")
+        assert "--fake spoolraft zero" in checks.run_checks()[0].hint
+
+    def test_async_code_may_call_the_blocking_methods(self) -> None:
+        async def view() -> Any:
+            return refreshed(echo.enqueue("from a loop"))
+
+        self.fault(503)
+        assert (asyncio.run(view()).status, unsent()) == ("READY", 1)
 
     def test_a_task_keeps_its_trace(self) -> None:
         with trace.use_span(trace.NonRecordingSpan(trace.SpanContext(1, 2, is_remote=False))):
@@ -227,7 +252,7 @@ class OutboxTest(SpoolTest):
         self.work("--batch")
         assert tuple(refreshed(result).return_value for result in results) == DATABASES
 
-    def test_a_relay_sends_the_rows_of_its_own_spool_and_those_of_release_0_8(self) -> None:
+    def test_a_relay_sends_the_rows_of_its_own_spool_and_those_without_a_spool(self) -> None:
         own = self.spool.name
         with crash_after_commit(), transaction.atomic():
             for spool in own, own.upper(), f"{own}2", f"2{own}":
@@ -285,3 +310,13 @@ class OutboxTest(SpoolTest):
         places._tables.clear()
         with self.assertRaisesRegex(ImproperlyConfigured, "default search path"):
             echo.enqueue()
+
+
+class OneDatabaseTest(TestCase):
+    def test_a_test_needs_only_the_database_that_it_uses(self) -> None:
+        store._rests.clear()
+        with Spool() as spool:
+            with self.captureOnCommitCallbacks(execute=True):
+                result = echo.enqueue("captured")
+            spool.drain("default", backend.handle)
+            assert refreshed(result).return_value == "captured"

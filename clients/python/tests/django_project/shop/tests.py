@@ -161,6 +161,14 @@ class BackendTest(SpoolTest):
             transaction.set_rollback(True)
         assert self.waiting() == [["committed"], "committed in both"]
 
+    def test_only_results_expire_and_they_become_no_dead_letters(self) -> None:
+        backend.create_queues()
+        queues = {
+            name: self.spool.client.get_queue(name)["settings"] for name in ("default", "tasks-dead", "tasks-results")
+        }
+        assert [queue["retentionSeconds"] for queue in queues.values()] == [0, 0, 24 * 3600]
+        assert not queues["tasks-results"].get("deadLetterExpired")
+
     def test_a_manual_transaction_is_rejected(self) -> None:
         transaction.set_autocommit(False)
         self.addCleanup(transaction.set_autocommit, True)

@@ -10,14 +10,15 @@ import contextlib
 import contextvars
 import functools
 import itertools
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from concurrent.futures import Future
 from typing import Any, TypeVar
 
 from django.apps import apps
 from django.conf import settings
-from django.core.exceptions import ImproperlyConfigured
+from django.core.exceptions import ImproperlyConfigured, SynchronousOnlyOperation
 from django.db import DatabaseError, connections, router
+from django.db.migrations.recorder import MigrationRecorder
 
 from ..._threads import start_thread
 
@@ -33,6 +34,18 @@ _tables: dict[tuple[str, str], str] = {}  # by the database's alias and name, wh
 
 
 def _outside_request(function: Callable[[], T]) -> T:
+    return _in_thread(function, contextvars.Context())
+
+
+def even_in_async_code(function: Callable[[], T]) -> T:
+    """Calls a function that begins with a query. Django allows none in the thread of an event loop."""
+    try:
+        return function()
+    except SynchronousOnlyOperation:
+        return _in_thread(function, contextvars.copy_context())
+
+
+def _in_thread(function: Callable[[], T], context: contextvars.Context) -> T:
     result: Future[T] = Future()
 
     def run() -> None:
@@ -45,7 +58,7 @@ def _outside_request(function: Callable[[], T]) -> T:
         except BaseException as e:
             result.set_exception(e)
 
-    start_thread("outbox", functools.partial(contextvars.Context().run, run))
+    start_thread("outbox", functools.partial(context.run, run))
     return result.result()
 
 
@@ -135,6 +148,31 @@ def gather_tenants_rows(database: str) -> None:
                 f"WITH moved AS (DELETE FROM {table} RETURNING *) "
                 f"INSERT INTO {shared} TABLE moved ON CONFLICT DO NOTHING"
             )
+
+
+def missing_tables(among: Collection[str] | None) -> dict[str, str]:
+    """Returns the remedy for each database that lacks the table. It skips any that is down, or closed to a test."""
+    remedies = {}
+    for alias in outbox_databases():
+        if among is not None and alias not in among:
+            continue
+        with contextlib.suppress(Exception):
+            if TABLE not in connections[alias].introspection.table_names(include_views=True):
+                applied = MigrationRecorder(connections[alias]).applied_migrations()
+                was_skipped = ("spoolraft", "0001_initial") in applied
+                remedies[alias] = how_to_create_table(alias) if was_skipped else how_to_migrate(alias)
+    return remedies
+
+
+def how_to_migrate(database: str) -> str:
+    if _has_tenants(database):
+        return 'Run "python manage.py migrate_schemas --shared".'
+    if len(real_databases()) == 1:
+        return 'Run "python manage.py migrate".'
+    return (
+        f'Run "python manage.py migrate spoolraft --database {database}", '
+        "or exclude the app 'spoolraft' from that database in a router's allow_migrate."
+    )
 
 
 def how_to_create_table(database: str) -> str:

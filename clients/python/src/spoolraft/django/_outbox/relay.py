@@ -19,7 +19,7 @@ from ..._messages import Message, Sent
 from ..._untraced import untraced
 from .._record import Record
 from .models import Row, rows
-from .places import gather_tenants_rows, how_to_create_table, outbox_databases
+from .places import gather_tenants_rows, how_to_migrate, outbox_databases
 from .store import Outbox, is_outage, uncommitted_databases
 
 POLL_EVERY = 1.0
@@ -206,9 +206,8 @@ class Relay:
 
     def _report_failure(self, error: BaseException) -> None:
         if time.monotonic() >= self._reported_at + REPORT_EVERY:
-            advice = "if the table is missing, exclude the database with a router, or create it"
-            steps = how_to_create_table(self._database)
-            self._report(f"its tasks wait until it works again: {describe(error)}; {advice}: {steps}", logging.ERROR)
+            advice = f"if the table is missing: {how_to_migrate(self._database)}"
+            self._report(f"its tasks wait until it works again: {describe(error)}; {advice}", logging.ERROR)
 
     def _report(self, text: str, level: int) -> None:
         self._reported_at = time.monotonic()

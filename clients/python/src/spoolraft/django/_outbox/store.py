@@ -12,9 +12,10 @@ from dataclasses import dataclass
 from typing import Any
 
 from django.core.exceptions import ImproperlyConfigured
-from django.db import DatabaseError, connections, router, transaction
+from django.db import DatabaseError, OperationalError, ProgrammingError, connections, router, transaction
 from django.db.models import Q
 
+from ... import _django
 from ..._client import Client
 from ..._errors import Error
 from ..._log import describe, warn
@@ -23,9 +24,8 @@ from ..._transport import FIRST_PAUSE, Pace, is_retryable
 from .._commit import after_commit, open_transactions
 from .._record import Record
 from .models import FOR_SPOOL, Row, UnsentTask, rows
-from .places import conflict_among, how_to_create_table, outbox_databases
+from .places import TABLE, conflict_among, how_to_create_table, how_to_migrate, outbox_databases
 
-ATTEMPT_FOR = 0.5
 HEAD_START = 2.0  # how long relays leave a new row to the process that added it
 SHORTEST_REST, LONGEST_REST = 1.0, 30.0
 
@@ -75,7 +75,8 @@ class Outbox:
     def add(self, record: Record, message: Message, announce: Callable[[], None]) -> None:
         databases, now = _databases_for_a_new_task(), time.time()
         for database in databases:
-            rows(database).create(
+            _insert(
+                database,
                 id=record.id,
                 backend=self.backend,
                 task=record.task + self._destination,
@@ -100,7 +101,7 @@ class Outbox:
             copies = [rows(database).filter(id=record.id) for database in databases]
             if not all(copy.exists() for copy in copies):
                 return  # a relay has sent it, or it was rolled back in a way that Django does not notice
-            self.send(record.queue, message, ATTEMPT_FOR)
+            self.send(record.queue, message, _django.OUTBOX_ATTEMPT_FOR)
             _rests[self.client].length = SHORTEST_REST
             for copy in copies:
                 copy.delete()
@@ -129,11 +130,24 @@ class Outbox:
 
     def find(self, task_id: str) -> Record | None:
         for database in outbox_databases():
-            with contextlib.suppress(DatabaseError):  # one database must not hide all results; the relay reports it
+            # One database must not hide all results. The assertion comes from one that a test may not use.
+            with contextlib.suppress(DatabaseError, AssertionError):
                 row = rows(database).filter(self.owns, id=task_id).first()
                 if row and not uncommitted_databases(row):
                     return Record.parse(row.payload)
         return None
+
+
+def _insert(database: str, **fields: object) -> None:
+    try:
+        rows(database).create(**fields)
+    except (OperationalError, ProgrammingError) as e:
+        if TABLE not in str(e):
+            raise
+        raise ImproperlyConfigured(
+            f"The task was not enqueued, because the database {database} has no usable table for the outbox. "
+            + how_to_migrate(database)
+        ) from e
 
 
 def uncommitted_databases(row: Row) -> list[str]:

@@ -27,7 +27,7 @@ class Command(BaseCommand):
 
     def handle(self, *args: Any, **options: Any) -> None:
         if not apps.get_app_config("spoolraft").models_module:
-            raise CommandError("There is no outbox, because no backend in TASKS has the option OUTBOX.")
+            raise CommandError("There is no outbox, because each backend in TASKS has set OUTBOX to False.")
         from ..._outbox.models import rows
         from ..._outbox.places import gather_tenants_rows, outbox_databases
 

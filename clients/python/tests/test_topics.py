@@ -37,6 +37,14 @@ def test_a_publish_reports_its_copies(spool: Spool, client: spoolraft.Client) ->
     assert (delivery.text, delivery.topic, delivery.publish_id) == ("x", "t", first.id)
 
 
+def test_a_topic_without_subscriptions_refuses_a_publish_and_keeps_its_key(client: spoolraft.Client) -> None:
+    client.create_topic("new")
+    with pytest.raises(spoolraft.Refused, match="no_subscription"):
+        client.publish("new", "x", dedup_key="k")
+    client.subscribe("new", "q")
+    assert client.publish("new", "x", dedup_key="k").copies == 1
+
+
 def test_publishes_survive_lost_responses(spool: Spool, client: spoolraft.Client) -> None:
     for operation in ("publish", "publish_batch", "ack_and_send"):
         spool.fault("drop", operation, count=1)

@@ -2,6 +2,7 @@
 
 import contextlib
 import copy
+import functools
 import importlib
 import io
 import json
@@ -168,6 +169,17 @@ class BackendTest(SpoolTest):
         }
         assert [queue["retentionSeconds"] for queue in queues.values()] == [0, 0, 24 * 3600]
         assert not queues["tasks-results"].get("deadLetterExpired")
+
+    def test_dead_letters_stay_for_30_days_if_every_queue_gets_a_retention(self) -> None:
+        create = functools.partialmethod(spoolraft.Client.create_queue, retentionSeconds=4 * 24 * 3600)
+        with mock.patch.object(spoolraft.Client, "create_queue", create):
+            backend.create_queues()
+        assert self.spool.client.get_queue("tasks-dead")["settings"]["retentionSeconds"] == 30 * 24 * 3600
+
+    def test_dead_letters_stay_as_long_as_the_spool_allows(self) -> None:
+        self.set_quotas(maxRetentionSeconds=(limit := 60 * 24 * 3600))
+        backend.create_queues()
+        assert self.spool.client.get_queue("tasks-dead")["settings"]["effectiveRetentionSeconds"] == limit
 
     def test_a_manual_transaction_is_rejected(self) -> None:
         transaction.set_autocommit(False)

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spoolraft/spoolraft/cluster/internal/peer"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/test/await"
@@ -145,6 +146,28 @@ func TestOnlyAQuorumOfCurrentNodesReachesTheFloor(t *testing.T) {
 	}
 }
 
+// An operator has upgraded a quorum by mistake. Whichever node stops next, the way back must stay open.
+func TestTheEndOfTheLastEarlierNodeUpgradesNothing(t *testing.T) {
+	t.Parallel()
+	for _, p := range []program{tooOld, holding} {
+		runVirtual(t, string(p), func(t *testing.T) {
+			c := newOldCluster(t)
+			c.restartWith(p, "a")
+			c.restartWith(current, "b")
+			c.restartWith(current, "c")
+			letTimePass()
+			c.restartWith(stopped, "a")
+			letTimePass()
+			wantWaiting(t, c.nodes["b"], "start that member with this release")
+			if b, other := c.recorded("b"), c.recorded("c"); b != belowFloor || other != belowFloor {
+				t.Fatalf("the nodes have recorded the versions %d and %d", b, other)
+			}
+			c.restartWith(current, "a")
+			c.wantWhole(t, fsm.MinVersion)
+		})
+	}
+}
+
 func TestAWaitingNodeDoesNotCountAsWell(t *testing.T) {
 	t.Parallel()
 	for _, p := range []program{tooOld, holding} {
@@ -158,6 +181,11 @@ func TestAWaitingNodeDoesNotCountAsWell(t *testing.T) {
 			letTimePass()
 			if o := c.nodes["a"].Overview(within(t)); !o.Healthy || o.MayFail != 0 {
 				t.Errorf("the others report %+v", o)
+			}
+			if conn, err := c.nodes["a"].dialer.Dial(c.nodes["a"].ClusterID(), peer.KindLink, c.nodes["c"].self, testTimeout); err == nil {
+				if conn.Close(); p == tooOld {
+					t.Error("the node admits a link that it will close, so the caller may count it as well")
+				}
 			}
 		})
 	}

@@ -315,15 +315,15 @@ func (n *Node) watchMembers(stop <-chan struct{}) {
 			return
 		}
 		for _, id := range n.raft.Peers() {
-			is := n.member(id).Outdated
+			is := n.member(id).Outdated || slices.Contains(n.mesh.TooOld(), id) && !n.versions.BelowFloor()
 			if is && !outdated[id] {
 				n.log.Warn("a member runs a version that cannot read the cluster's log, so it receives no entries and does not count toward the quorum: start it with the version of the other nodes", "peer", id)
 			}
 			outdated[id] = is
 		}
-		missing := n.mesh.Missing()
+		missing, tooOld := n.mesh.Missing(), n.mesh.TooOld()
 		for _, id := range missing {
-			if !logged[id] {
+			if !logged[id] && !slices.Contains(tooOld, id) {
 				logged[id] = true
 				n.log.Warn("a member of the cluster is unreachable. It stays a member. Bring it back on its data directory. If that is lost and the cluster has a leader, "+
 					"replace it as docs/operations/recovery.md says, or remove it with: spoolraft cluster remove "+id.Node(), "peer", id, "for", n.cfg.tuning.goneAfter.String(), "error", n.mesh.Contact(id).Failure)

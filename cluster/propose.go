@@ -124,8 +124,8 @@ func withDefaultTimeout(ctx context.Context, timeout time.Duration) (context.Con
 // fsm.ErrNoLeader although this node knows a leader, explain adds why that leader could not serve the
 // request.
 func (n *Node) explain(err error) error {
-	if why := n.versions.Waiting(); why != nil {
-		return why
+	if why := n.waiting(); why != nil && err == fsm.ErrNoLeader {
+		return leaderError{fsm.NotAppliedError(why.Error())}
 	}
 	leader := n.raft.LeaderID()
 	if err != fsm.ErrNoLeader || leader == "" {
@@ -146,6 +146,14 @@ func (n *Node) explain(err error) error {
 		cause = "gets no confirmation from a quorum"
 	}
 	return leaderError{fsm.NotAppliedError("the leader, " + leader.Node() + ", " + cause)}
+}
+
+// waiting returns why this node takes no part in a cluster yet, or nil.
+func (n *Node) waiting() error {
+	if n.raft.Instance() == nil {
+		return n.joiner.Waiting()
+	}
+	return n.versions.Waiting()
 }
 
 // leaderError is an fsm.ErrNoLeader with a more exact cause.

@@ -48,7 +48,7 @@ type partition struct {
 	unlocated     atomic.Bool  // the last attempt to choose the offset from which to read the partition failed
 
 	// Only the partition's current [run] uses these fields.
-	mark         *mark // the position as stored in the Raft log; nil if Kafka has no topic IDs, or the spoolraft cluster is too old to store positions
+	mark         *mark // the position as stored in the Raft log; nil if Kafka has no topic IDs
 	stalled      stalled
 	reportedUpTo int64 // countDeleted has already reported the unread records that Kafka deleted below this offset
 }

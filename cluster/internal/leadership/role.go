@@ -176,16 +176,28 @@ func (l *Role) prepare(next *tenure) error {
 	if _, initialized := l.cfg.Replica.Sealer(); !initialized {
 		return l.initialize()
 	}
-	// The adoption leaves log time alone, so that the outage before it does not use up any deduplication window.
-	// It is repeated while the machine applies overdue expiries.
-	for floor := l.cfg.Versions.Floor(); l.cfg.Replica.Rules() < floor; {
-		if _, err := l.cfg.Batcher.CatchUp(fsm.AdoptRules(floor, false)); err != nil {
-			return err
-		}
+	if err := l.adoptFloor(); err != nil {
+		return err
 	}
 	if a.AfterLate {
 		l.cfg.Batcher.CommittedLate()
 	}
+	return nil
+}
+
+// adoptFloor brings a state from an earlier log version to the floor. It leaves log time alone, so that the
+// outage before it uses up no deduplication window.
+func (l *Role) adoptFloor() error {
+	floor := l.cfg.Versions.Floor()
+	if l.cfg.Replica.Rules() >= floor {
+		return nil
+	}
+	for l.cfg.Replica.Rules() < floor { // The machine may first have to apply its overdue expiries.
+		if _, err := l.cfg.Batcher.CatchUp(fsm.AdoptRules(floor, false)); err != nil {
+			return err
+		}
+	}
+	l.cfg.Log.Info("the cluster has adopted the earliest log version at which this release serves, and cannot return to a release without it", "version", floor)
 	return nil
 }
 

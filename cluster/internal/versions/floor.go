@@ -32,37 +32,47 @@ func (g *Gate) Waiting() error {
 	if why == "" {
 		why = "it is about to upgrade its data"
 	}
-	return fsm.NotAppliedError(fmt.Sprintf("this node does not serve, because its data is older than log version %d, and %s", g.cfg.Floor, why))
+	return fmt.Errorf("this node does not serve, because its data is older than log version %d, and %s", g.cfg.Floor, why)
 }
 
 // obstacle says what keeps this node from recording the floor, or returns "".
 func (g *Gate) obstacle() string {
 	const goBack = ". This node has changed nothing, so you can also start it with its previous release again" + seeSteps
-	if old := g.cfg.Mesh.TooOld(); len(old) > 0 {
-		return TooOld(names(old)) + goBack
-	}
-	var lagging []member.ID
-	voters, present := 0, 0
-	for _, server := range g.cfg.Raft.Servers() {
-		id := member.ID(server.ID)
-		status, reached := g.cfg.Mesh.View(id)
-		if reached && status.ServesBelow(g.cfg.Floor) {
-			lagging = append(lagging, id)
-		}
-		if server.Suffrage == raft.Voter {
-			voters++
-			if reached || id == g.cfg.Raft.Self() {
-				present++
-			}
-		}
-	}
+	old, lagging := g.cfg.Mesh.TooOld(), g.lagging()
 	switch {
+	case len(old) > 0:
+		return TooOld(names(old)) + goBack
 	case len(lagging) > 0:
 		return Unfinished(names(lagging)) + goBack
-	case present <= voters/2:
+	case !g.reachesQuorum():
 		return "too few voters are running to upgrade it. Start the other nodes with this release" + goBack
+	case g.metEarlier.Load():
+		return "it has met a member with an earlier release, which has stopped since. To upgrade, start that member with this release, or restart this node" + goBack
 	}
 	return ""
+}
+
+// lagging returns the reachable members that support the floor, but serve below it.
+func (g *Gate) lagging() []member.ID {
+	return slices.DeleteFunc(g.cfg.Raft.Peers(), func(id member.ID) bool {
+		status, reached := g.cfg.Mesh.View(id)
+		return !reached || !status.ServesBelow(g.cfg.Floor)
+	})
+}
+
+func (g *Gate) reachesQuorum() bool {
+	voters, present := 0, 0
+	for _, server := range g.cfg.Raft.Servers() {
+		if server.Suffrage != raft.Voter {
+			continue
+		}
+		voters++
+		id := member.ID(server.ID)
+		if _, reached := g.cfg.Mesh.View(id); reached || id == g.cfg.Raft.Self() {
+			present++
+		}
+	}
+	return present > voters/2
 }
 
 // TooOld names the way out for a node that has met members whose release does not support the floor.
@@ -72,7 +82,7 @@ func TooOld(nodes string) string {
 
 // Unfinished names the way out for a node that has met members which support the floor, but serve below it.
 func Unfinished(nodes string) string {
-	return "the previous upgrade is not finished on " + nodes + ". To continue, run spoolraft cluster finish-upgrade with the address of a node that serves"
+	return "the previous upgrade is not finished on " + nodes + ". To continue, run spoolraft cluster finish-upgrade with the address of a node that serves. If none does, stop all nodes, and then start them with this release"
 }
 
 func names(ids []member.ID) string {
@@ -84,13 +94,19 @@ func names(ids []member.ID) string {
 	return strings.Join(nodes, ", ")
 }
 
-// reachFloor records the floor once a quorum is running, and no running member would serve below it. The other
-// members follow (see [Gate.Follow]), and whoever they elect adopts the floor before it serves.
+// reachFloor records the floor once a quorum is running, unless this process has met a member that would serve
+// below it. The other members follow (see [Gate.Follow]), and whoever they elect adopts the floor before it serves.
+//
+// Such a member may stop because it has crashed, or because the operator is going back. So its absence permits
+// nothing, and the step is left to a process that was started after it had stopped.
 func (g *Gate) reachFloor() {
 	if !g.BelowFloor() {
 		return
 	}
 	g.cfg.Mesh.Reach() // A member that was down at the last dial may be running now.
+	if len(g.cfg.Mesh.TooOld())+len(g.lagging()) > 0 {
+		g.metEarlier.Store(true)
+	}
 	if g.obstacle() == "" {
 		g.persistMinVersion(g.cfg.Floor)
 		return

@@ -44,7 +44,8 @@ type Gate struct {
 	unsaved  atomic.Uint32 // a version that a log entry needs, but that could not be recorded in the data directory
 	reported atomic.Uint32 // the highest log version that, according to a peer, the cluster has adopted
 
-	warned string // the last reason that [Gate.reachFloor] has logged
+	metEarlier atomic.Bool // whether this process has met a member that would serve below the floor
+	warned     string      // the last reason that [Gate.reachFloor] has logged
 }
 
 // New returns a gate.
@@ -211,7 +212,8 @@ func (g *Gate) PreambleVersion(kind peer.Kind) uint8 {
 // binary supports that version, the node records it in its data directory.
 func (g *Gate) AcceptsPreamble(p peer.Preamble) bool {
 	if p.Kind != peer.KindRaft {
-		return p.Version == peer.ProtocolVersion
+		// A peer counts a link as working once it is admitted, so one that is known to be too old gets none.
+		return p.Version == peer.ProtocolVersion && !slices.Contains(g.cfg.Mesh.TooOld(), p.From)
 	}
 	v := fsm.Version(p.Version)
 	accepted := p.Version >= g.PreambleVersion(p.Kind) && v <= g.cfg.Supported

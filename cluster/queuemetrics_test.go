@@ -111,7 +111,9 @@ func TestExpiryMetrics(t *testing.T) {
 		}
 		for queue, keeps := range map[string]bool{"keeps": true, "deletes": false} {
 			settings := fsm.Settings{RetentionSeconds: 10_000, DeadLetterQueue: "dead", DeadLetterExpired: keeps}
-			mustDo(t, n, fsm.Command{Op: fsm.OpCreateQueue, Queue: queue, Patch: fsm.FullPatch(settings)})
+			patch := fsm.FullPatch(settings)
+			patch.Set |= fsm.FieldDeadLetterExpired
+			mustDo(t, n, fsm.Command{Op: fsm.OpCreateQueue, Queue: queue, Patch: patch})
 			for range 3 {
 				mustDo(t, n, fsm.Command{Op: fsm.OpSend, Queue: queue, Envelope: envelope})
 			}

@@ -87,6 +87,9 @@ func (d releasedData) open(t *testing.T, dir, store string) *Node {
 	n := c.leader()
 	await.Until(t, "the cluster adopts today's version", func() bool { return n.Rules() == fsm.LastVersion })
 	if d.version > fsm.BaseVersion {
+		if s := n.replica.Read(fsm.Query{Kind: fsm.QueryQueue, Spool: fsm.DefaultSpool, Queue: "q"}).Queues[0].Settings; s.RetentionSeconds != 345_600 {
+			t.Errorf("the backlog's queue has lost its retention: %+v", s)
+		}
 		if s := stats(t, n, "q"); s.Visible != releasedBacklog || s.DedupKeys != releasedBacklog {
 			t.Fatalf("the backlog has %+v", s)
 		}
@@ -157,8 +160,7 @@ func TestReleasedDirectories(t *testing.T) {
 				}
 
 				n := data.open(t, dir, store)
-				defaults := fsm.DefaultSettings()
-				defaults.LeaseTimeoutSeconds, defaults.MaxRetries = 30, 5
+				defaults := fsm.Settings{LeaseTimeoutSeconds: 30, MaxRetries: 5}
 				if data.version >= fsm.LaterDefaults {
 					defaults.LeaseTimeoutSeconds, defaults.MaxRetries = 300, 10
 				}

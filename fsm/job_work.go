@@ -82,8 +82,9 @@ func (m *Machine) workPiece(sp *spool, q *queue, j *Job, n int) (more bool) {
 		case j.endsDelays():
 			q.runOrSkip(j, number, x, m.nowMs)
 		case j.Action == ActionRecover:
-			q.recover(number, x, m.nowMs, j.RestartRetention)
-			if j.RestartRetention {
+			restart := m.rules >= RestartedRecoveries || j.RestartRetention
+			q.recover(number, x, m.nowMs, restart)
+			if restart {
 				m.restartSuccessors(q, x.group, number, m.nowMs, j)
 			}
 			if j.Done++; q.restart.pending() {

@@ -87,7 +87,8 @@ func (m *Machine) settleHandle(sp *spool, c *Command) Result {
 	case x.state != StateFailed:
 		return Result{Code: CodeNotFailed}
 	default:
-		visibleAtMs, restart := m.nowMs+int64(c.DelaySeconds)*1000, c.DelaySeconds > 0 || c.RestartRetention
+		visibleAtMs := m.nowMs + int64(c.DelaySeconds)*1000
+		restart := m.rules >= RestartedRecoveries || c.DelaySeconds > 0 || c.RestartRetention
 		q.recover(number, x, visibleAtMs, restart)
 		if restart {
 			m.restartSuccessors(q, x.group, number, visibleAtMs, nil)

@@ -199,6 +199,9 @@ const (
 	// the patch says otherwise.
 	ExpiredDeadLetters Version = 34
 
+	// RestartedRecoveries makes every recovery of a failed message restart its retention, as [Command.RestartRetention] does.
+	RestartedRecoveries Version = 34
+
 	// RequiredSubscribers refuses a publish to a native topic without subscriptions, and a new topic whose
 	// subscriptions name a queue that is not active.
 	RequiredSubscribers Version = 34

@@ -333,9 +333,7 @@ func TestRedriveAndRecovery(t *testing.T) {
 		"handle":                 byHandle(""),
 		"handle with the option": byHandle("?restartRetention=true"),
 		"job": func() {
-			if !decode[jobJSON](t, do(s, "PUT", testQueue+"/jobs/again", `{"action":"recover"}`)).RestartRetention {
-				t.Error("the job does not report restartRetention")
-			}
+			wantStatus(t, do(s, "PUT", testQueue+"/jobs/again", `{"action":"recover"}`), 201)
 			b.work(1)
 		},
 	} {

@@ -117,7 +117,6 @@ func readJob(body string, to *fsm.Command) *problem {
 	case to.Action == fsm.ActionRecover && to.State == fsm.StateVisible:
 		return badRequest("Only failed and delayed messages can be recovered")
 	}
-	to.RestartRetention = to.Action == fsm.ActionRecover && !endsDelays // The request's field changes nothing.
 	return nil
 }
 

@@ -51,7 +51,7 @@ func TestJobFlow(t *testing.T) {
 	}
 
 	want(do(s, "PUT", testQueue+"/jobs/j2", `{"action":"recover"}`), 201,
-		map[string]any{"id": "j2", "action": "recover", "restartRetention": true, "state": "failed", "status": "running", "expected": 0.0, "done": 0.0, "openedAt": at})
+		map[string]any{"id": "j2", "action": "recover", "state": "failed", "status": "running", "expected": 0.0, "done": 0.0, "openedAt": at})
 	wantStatus(t, do(s, "DELETE", testQueue+"/jobs/j2", ""), 204)
 	if got := fields(t, do(s, "GET", testQueue+"/jobs/j2", "")); got["status"] != "stopped" {
 		t.Errorf("%v", got)

@@ -109,11 +109,12 @@ type queryValues struct {
 	stableID    bool // whether the id field holds an [fsm.StableID]
 	period      history.Period
 
-	leaseSeconds int // 0 for the queue's lease timeout
-	receiveKey   string
-	perGroup     int
-	leasesOnly   bool
-	repeatable   bool
+	leaseSeconds     int // 0 for the queue's lease timeout
+	receiveKey       string
+	perGroup         int
+	leasesOnly       bool
+	repeatable       bool
+	restartRetention bool
 }
 
 // readQuery validates and stores the query parameters. It rejects an unknown or repeated parameter,
@@ -188,7 +189,7 @@ func (q *queryValues) set(p param, value string) (mistake string) {
 	case paramRepeatable:
 		return setBool(value, &q.repeatable)
 	case paramRestartRetention:
-		return setBool(value, new(bool)) // Every recovery restarts the retention.
+		return setBool(value, &q.restartRetention)
 	case paramReceiveKey:
 		if q.receiveKey = strings.Trim(value, " "); !input.ValidKey(q.receiveKey) {
 			return "must be 1 to " + strconv.Itoa(input.MaxKeyBytes) + " printable ASCII characters"

@@ -25,8 +25,8 @@ func settle(c *request) *problem {
 		Op: c.op.command, Spool: c.spool, Token: c.token, Reason: c.reason,
 		DelaySeconds: c.send.DelaySeconds, HasDelay: c.hasDelay && c.op.command == fsm.OpNack,
 		LeaseSeconds: uint32(c.query.leaseSeconds), HasLease: c.query.leaseSeconds > 0,
-		Repeatable: c.query.repeatable, KeepRetention: c.op.name == "postpone",
-		RestartRetention: c.op.name == "recover", RunNow: c.op.name == "run_now",
+		Repeatable: c.query.repeatable, RestartRetention: c.query.restartRetention, KeepRetention: c.op.name == "postpone",
+		RunNow: c.op.name == "run_now",
 	})
 	if p != nil {
 		return p

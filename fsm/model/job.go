@@ -228,7 +228,7 @@ func (m *Model) handle(j *fsm.Job, q, to *queue, msg *message) bool {
 		}
 		m.hasten(q, msg)
 	case j.Action == fsm.ActionRecover:
-		m.revive(q, msg, 0, j.RestartRetention, j)
+		m.revive(q, msg, 0, j.RestartRetention || m.rules >= 34, j)
 	case j.Action == fsm.ActionDiscard:
 		q.totals.Discarded++
 		m.remove(q, msg, ending{how: fsm.EndedDiscarded, atMs: m.nowMs})

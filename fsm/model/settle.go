@@ -105,7 +105,7 @@ func (m *Model) recover(c *fsm.Command) fsm.Result {
 	if msg.state != fsm.StateFailed {
 		return refuse(fsm.CodeNotFailed)
 	}
-	m.revive(q, msg, c.DelaySeconds, c.RestartRetention, nil)
+	m.revive(q, msg, c.DelaySeconds, c.RestartRetention || m.rules >= 34, nil)
 	return fsm.Result{}
 }
 

@@ -64,9 +64,9 @@ func (d *declaring) declare(ctx context.Context, all []queuefile.File, logger *s
 		var waiting []queuefile.File
 		var causes []error
 		for _, q := range queues {
-			err := d.declareOne(ctx, q, waiting, logger)
+			err := d.declareOne(ctx, q, logger)
 			for err != nil && !needsOperator(err) && sleep.For(ctx, declarePause) {
-				err = d.declareOne(ctx, q, waiting, logger) // The previous attempt found no leader, or had an unknown outcome.
+				err = d.declareOne(ctx, q, logger) // The previous attempt found no leader, or had an unknown outcome.
 			}
 			if err != nil {
 				waiting, causes = append(waiting, q), append(causes, err)
@@ -103,7 +103,7 @@ func logWaiting(logger *slog.Logger, q queuefile.File, cause error, upgradePendi
 	}
 	message := "a queue declared in a file cannot be created until its dead-letter queue exists and all nodes support its settings"
 	if q.Topic != nil {
-		message = "a topic declared in a file is missing or incomplete until its declared queues exist and all nodes are upgraded"
+		message = "a topic declared in a file accepts no publish until the queues that it subscribes exist"
 	}
 	if q.Schedule != nil {
 		message = "a schedule declared in a file cannot be stored until all nodes support its settings and the cluster has room for it"
@@ -128,11 +128,11 @@ func awaitsUpgrade(err error) bool {
 
 // declareOne creates a queue or a topic if it is missing, or declares a schedule. It returns an error if
 // the attempt must be repeated.
-func (d *declaring) declareOne(ctx context.Context, q queuefile.File, waiting []queuefile.File, logger *slog.Logger) error {
+func (d *declaring) declareOne(ctx context.Context, q queuefile.File, logger *slog.Logger) error {
 	ctx, cancel := context.WithTimeout(ctx, declareTimeout)
 	defer cancel()
 	if q.Topic != nil {
-		return d.declareTopic(ctx, q, waiting, logger)
+		return d.declareTopic(ctx, q, logger)
 	}
 	if q.Schedule != nil {
 		s, _, err := schedule.Store{Node: d.Node, Spool: fsm.DefaultSpool}.Put(ctx, q.Name, *q.Schedule)

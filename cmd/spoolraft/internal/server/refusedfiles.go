@@ -37,8 +37,8 @@ func (r *refusal) Error() string {
 	return "the cluster does not accept the file's settings"
 }
 
-// heldTopics has an error for each topic of the default spool that must accept no publish, because the file of
-// a subscribed queue was refused. A producer can repeat a publish, but nothing brings back a missed copy.
+// heldTopics has an error for each topic of the default spool that must accept no publish, because a queue that
+// its file subscribes is missing. A producer can repeat a publish, but nothing brings back a missed copy.
 type heldTopics map[string]error
 
 // allTopics holds every declared topic, or returns nil if there are none.
@@ -59,7 +59,7 @@ func (h heldTopics) orNil() *heldTopics {
 	return &h
 }
 
-// topicsToHold returns the declared topics whose queues are missing because of a refusal, or nil if there are
+// topicsToHold returns the declared topics that wait for a queue, or nil if there are
 // none. causes[i] is the reason why the file waiting[i] could not be applied.
 func topicsToHold(all, waiting []queuefile.File, causes []error) *heldTopics {
 	missing := map[string]*refusal{}
@@ -75,7 +75,13 @@ func topicsToHold(all, waiting []queuefile.File, causes []error) *heldTopics {
 		}
 	}
 	held := heldTopics{}
-	for _, file := range all {
+	for i, file := range waiting {
+		if file.Topic != nil && errors.Is(causes[i], errNoTarget) {
+			held[file.Name] = fsm.NotAppliedError(fmt.Sprintf("the topic is declared in a file, and %v; "+
+				"create that queue, or remove its subscription from the file and restart this node", causes[i]))
+		}
+	}
+	for _, file := range all { // A refusal is the more exact cause, and also holds a topic that has its subscriptions.
 		if file.Topic == nil {
 			continue
 		}

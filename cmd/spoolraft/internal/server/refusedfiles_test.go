@@ -88,3 +88,42 @@ func TestARefusedQueueFileHoldsItsTopicsAndIsRetried(t *testing.T) {
 		t.Errorf("each of the late queues must have one copy: %+v, %v", stats.Queues, err)
 	}
 }
+
+func TestATopicFileWithAMissingQueueDropsNoCopy(t *testing.T) {
+	t.Parallel()
+	const subscriptions = "subscriptions:\n  audit:\n  late:\n"
+	files, err := readQueues(queueDirectory(t, map[string]string{"audit.yaml": "", "new.topic.yaml": subscriptions, "old.topic.yaml": subscriptions}), false, discardLog)
+	if err != nil {
+		t.Fatal(err)
+	}
+	node := startMember(t)
+	create := func(c fsm.Command) {
+		c.Spool = fsm.DefaultSpool
+		if r, err := node.Do(t.Context(), &c); err != nil || r.Code != fsm.CodeOK {
+			t.Fatal(r.Code, err)
+		}
+	}
+	create(fsm.Command{Op: fsm.OpCreateTopic, Topic: "old"})
+	d := startDeclaring(t.Context(), node, files, newRefusedReport("n1"), discardLog)
+	await.Until(t, "the node is ready", func() bool { return d.Ready() == nil })
+	publish := func(topic string) (fsm.Result, error) {
+		return d.Do(t.Context(), &fsm.Command{Op: fsm.OpSend, Spool: fsm.DefaultSpool, Topic: topic})
+	}
+	for _, topic := range []string{"new", "old"} {
+		if _, err := publish(topic); !errors.Is(err, fsm.ErrNotApplied) || !strings.Contains(err.Error(), ": late; create that queue") {
+			t.Errorf("a publish to %s got %v", topic, err)
+		}
+	}
+
+	create(fsm.Command{Op: fsm.OpCreateQueue, Queue: "late"})
+	for _, topic := range []string{"new", "old"} {
+		var r fsm.Result
+		await.Until(t, topic+" accepts a publish", func() bool {
+			r, err = publish(topic)
+			return err == nil
+		})
+		if len(r.Targets) != 2 {
+			t.Errorf("the first publish to %s made %d copies", topic, len(r.Targets))
+		}
+	}
+}

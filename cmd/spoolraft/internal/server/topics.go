@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
@@ -13,24 +14,13 @@ import (
 )
 
 // declareTopic creates the topic and the subscriptions that a file declares, if they are missing. It
-// returns an error if the attempt must be repeated.
-//
-// The files in waiting could not be applied yet. A new topic waits for their queues. An existing one already
-// takes publishes, so only the subscriptions of those queues wait, and only until the node is ready. From
-// then on, what they miss must be counted.
-func (d *declaring) declareTopic(ctx context.Context, file queuefile.File, waiting []queuefile.File, logger *slog.Logger) error {
-	waits := func(s fsm.Subscriber) bool {
-		return slices.ContainsFunc(waiting, func(f queuefile.File) bool {
-			return f.Kind() == "queue" && (f.Name == s.Queue || f.Name == s.DeadLetterQueue)
-		})
-	}
+// returns an error if the attempt must be repeated. A new topic waits for all its queues. In an existing one,
+// each subscription waits for its own.
+func (d *declaring) declareTopic(ctx context.Context, file queuefile.File, logger *slog.Logger) error {
 	logger = logger.With("topic", file.Name, "file", file.Path)
 	query := fsm.Query{Kind: fsm.QueryTopic, Spool: fsm.DefaultSpool, Topic: file.Name}
 	found, err := d.Read(ctx, query)
 	if err == nil && found.Code != fsm.CodeOK {
-		if slices.ContainsFunc(file.Topic.Subscriptions, waits) {
-			return errNoTarget
-		}
 		if err = d.createTopic(ctx, file, logger); err == nil {
 			found, err = d.Read(ctx, query)
 		}
@@ -44,10 +34,6 @@ func (d *declaring) declareTopic(ctx context.Context, file queuefile.File, waiti
 	}
 	var pending error // If one subscription must wait, still add the others.
 	for _, s := range file.Topic.Subscriptions {
-		if waits(s) && !d.declared.Load() {
-			pending = errNoTarget
-			continue
-		}
 		switch err := d.declareSubscription(ctx, topic, s, logger.With("queue", s.Queue)); {
 		case needsOperator(err):
 			pending = err
@@ -60,6 +46,11 @@ func (d *declaring) declareTopic(ctx context.Context, file queuefile.File, waiti
 
 // createTopic creates a topic and its subscriptions in one command, so that no publish comes between them.
 func (d *declaring) createTopic(ctx context.Context, file queuefile.File, logger *slog.Logger) error {
+	for _, s := range file.Topic.Subscriptions {
+		if err := d.checkQueues(ctx, s); err != nil {
+			return err
+		}
+	}
 	sorted := slices.Clone(file.Topic.Subscriptions)
 	slices.SortFunc(sorted, func(a, b fsm.Subscriber) int { return strings.Compare(a.Queue, b.Queue) })
 	made, err := d.Do(ctx, &fsm.Command{Op: fsm.OpCreateTopic, Spool: fsm.DefaultSpool, Topic: file.Name, TopicPatch: &file.Topic.Settings, Subscribers: &sorted})
@@ -73,7 +64,22 @@ func (d *declaring) createTopic(ctx context.Context, file queuefile.File, logger
 	return err
 }
 
-const warnQueueMissing = "a subscribed queue is missing or draining, so its copies are dead-lettered or skipped"
+// checkQueues returns an error that wraps [errNoTarget] if a queue that a subscription names is not active.
+func (d *declaring) checkQueues(ctx context.Context, s fsm.Subscriber) error {
+	for _, name := range []string{s.Queue, s.DeadLetterQueue} {
+		if name == "" {
+			continue
+		}
+		found, err := d.Read(ctx, fsm.Query{Kind: fsm.QueryQueue, Spool: fsm.DefaultSpool, Queue: name})
+		if err != nil {
+			return err
+		}
+		if found.Code != fsm.CodeOK || found.Queues[0].State != fsm.QueueActive {
+			return fmt.Errorf("%w: %s", errNoTarget, name)
+		}
+	}
+	return nil
+}
 
 func (d *declaring) declareSubscription(ctx context.Context, topic *fsm.TopicStats, s fsm.Subscriber, logger *slog.Logger) error {
 	if f, err := filter.Parse(s.Filter, filter.ScopeOf(s.FilterOnPayload)); err == nil && len(f.Warnings()) > 0 {
@@ -88,16 +94,14 @@ func (d *declaring) declareSubscription(ctx context.Context, topic *fsm.TopicSta
 			logger.Warn("an existing subscription differs from its file and was left unchanged")
 		}
 		if now.State != fsm.SubscriptionActive {
-			logger.Warn(warnQueueMissing)
+			logger.Warn("a subscribed queue is missing or draining, so its copies are dead-lettered or skipped")
 		}
 		return nil
 	}
-	command := fsm.Command{Op: fsm.OpSubscribe, Spool: fsm.DefaultSpool, Topic: topic.Name, Queue: s.Queue, Subscription: &s.Subscription, Version: fsm.IfAbsent}
-	made, err := d.Do(ctx, new(command))
-	missing := made.Code == fsm.CodeQueueNotFound || made.Code == fsm.CodeQueueDeleting
-	if command.AnyQueue = missing || made.Code == fsm.CodeTargetNotFound; command.AnyQueue {
-		made, err = d.Do(ctx, &command)
+	if err := d.checkQueues(ctx, s); err != nil {
+		return err
 	}
+	made, err := d.Do(ctx, &fsm.Command{Op: fsm.OpSubscribe, Spool: fsm.DefaultSpool, Topic: topic.Name, Queue: s.Queue, Subscription: &s.Subscription, Version: fsm.IfAbsent})
 	switch {
 	case err != nil:
 		return err
@@ -105,11 +109,8 @@ func (d *declaring) declareSubscription(ctx context.Context, topic *fsm.TopicSta
 		return errors.New("another request changed the topic first")
 	case made.Code != fsm.CodeOK:
 		return &refusal{"cannot subscribe a queue to a topic from its file", made}
-	case missing:
-		logger.Warn(warnQueueMissing)
-	default:
-		logger.Info("subscribed a queue to a topic from its file")
 	}
+	logger.Info("subscribed a queue to a topic from its file")
 	return nil
 }
 

@@ -61,7 +61,7 @@ func TestMessageCalls(t *testing.T) {
 		t.Fatal(err)
 	}
 	seen, err := c.Inspect(ctx, sent.Handle)
-	if err != nil || seen.ID != sent.ID || seen.State != "delayed" || string(seen.Payload) != "x" || !seen.VisibleAt.After(seen.CreatedAt) || !seen.ExpiresAt.After(seen.VisibleAt) {
+	if err != nil || seen.ID != sent.ID || seen.State != "delayed" || string(seen.Payload) != "x" || !seen.VisibleAt.After(seen.CreatedAt) || !seen.ExpiresAt.IsZero() {
 		t.Errorf("inspected %+v, %v", seen, err)
 	}
 	if err := c.Cancel(ctx, sent.Handle); err != nil {
@@ -104,7 +104,7 @@ func TestMessageCalls(t *testing.T) {
 		t.Error(err)
 	}
 	page, err := c.Messages(ctx, queue, client.MessageList{State: "failed", Handles: true, Limit: 5})
-	if err != nil || len(page.Items) != 1 || page.Items[0].ID != d.ID || page.Items[0].ExpiresAt.IsZero() {
+	if err != nil || len(page.Items) != 1 || page.Items[0].ID != d.ID || !page.Items[0].ExpiresAt.IsZero() {
 		t.Fatalf("listed %+v, %v", page, err)
 	}
 	if err := c.Recover(ctx, page.Items[0].Handle, 0); err != nil {

@@ -31,7 +31,7 @@ type Job struct {
 
 	ToOrigin         bool `json:"toOrigin,omitempty"`         // for MoveAll, instead of To: move each message back to the queue that it failed in
 	PerSecond        int  `json:"perSecond,omitempty"`        // for MoveAll: the maximum rate, or 0 for no limit
-	RestartRetention bool `json:"restartRetention,omitempty"` // for RecoverAll: retention counts from the recovery
+	RestartRetention bool `json:"restartRetention,omitempty"` // has no effect, because RecoverAll always restarts the retention
 	IncludeLater     bool `json:"includeLater,omitempty"`     // for RecoverAll of delayed messages: also run those that were sent for later
 
 	Tenant string `json:"tenant,omitempty"` // selects only this tenant's messages; if it is empty, the job selects those of all tenants

@@ -125,6 +125,7 @@ func (distantNode) RoundTrip(r *http.Request) (*http.Response, error) {
 		}))
 	} else {
 		w.Header().Set(headerExpires, time.Now().Add(time.Minute).Format(time.RFC3339))
+		w.Header().Set(headerRemaining, "60000")
 		w.WriteHeader(http.StatusNoContent)
 	}
 	return w.Result(), nil

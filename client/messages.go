@@ -16,7 +16,7 @@ type MessageInfo struct {
 	CreatedAt      time.Time `json:"createdAt"`
 	VisibleAt      time.Time `json:"visibleAt"`
 	LeaseExpiresAt time.Time `json:"leaseExpiresAt"`
-	ExpiresAt      time.Time `json:"expiresAt"`
+	ExpiresAt      time.Time `json:"expiresAt"` // zero if the queue has no retention
 	FailedAt       time.Time `json:"failedAt"`
 	FailedBy       string    `json:"failedBy"` // "fail", "nack", "lease" (the lease expired) or "expiry" (retention ended); empty if the message has not failed or the cause was not recorded
 	Handle         string    `json:"handle"`   // set only if handles were requested
@@ -80,7 +80,7 @@ type Inspected struct {
 	CreatedAt      time.Time
 	VisibleAt      time.Time // when a delayed message becomes visible
 	LeaseExpiresAt time.Time
-	ExpiresAt      time.Time
+	ExpiresAt      time.Time // zero if the queue has no retention
 	Payload        []byte
 	Traceparent    string // see [Message]
 	Metadata
@@ -143,8 +143,8 @@ func (c *Client) RunNow(ctx context.Context, handle string) error {
 
 // RecoverOptions are the options of [Client.RecoverWith].
 type RecoverOptions struct {
-	Delay            time.Duration // rounded up to whole seconds; a delay always restarts retention
-	RestartRetention bool          // restart the retention period now, so that an old message does not expire right after it is recovered
+	Delay            time.Duration // rounded up to whole seconds
+	RestartRetention bool          // has no effect, because every recovery restarts the retention
 }
 
 // RecoverWith is [Client.Recover] with options.

@@ -29,15 +29,16 @@ type Settings struct {
 	LeaseTimeoutSeconds *int       `json:"leaseTimeoutSeconds,omitempty"` // 0 means that leases never expire
 	MaxRetries          *int       `json:"maxRetries,omitempty"`
 	DedupWindowSeconds  *int       `json:"dedupWindowSeconds,omitempty"` // 0 makes the queue reject sends that have a deduplication key
-	RetentionSeconds    *int       `json:"retentionSeconds,omitempty"`
-	RecvRateLimit       *RateLimit `json:"recvRateLimit,omitempty"` // the zero value removes the limit
-	Paused              *bool      `json:"paused,omitempty"`        // A paused queue delivers nothing, but all other operations work.
+	RetentionSeconds    *int       `json:"retentionSeconds,omitempty"`   // With 0, the default, messages never expire.
+	RecvRateLimit       *RateLimit `json:"recvRateLimit,omitempty"`      // the zero value removes the limit
+	Paused              *bool      `json:"paused,omitempty"`             // A paused queue delivers nothing, but all other operations work.
 
 	RetryBackoff     *RetryBackoff `json:"retryBackoff,omitempty"`     // the zero value removes the backoff
 	DeadLetterQueue  *string       `json:"deadLetterQueue,omitempty"`  // the queue that failed messages move to, or "" for none
 	UnlimitedRetries *bool         `json:"unlimitedRetries,omitempty"` // if true, MaxRetries does not apply
 
-	// DeadLetterExpired moves expired messages to the dead-letter queue instead of deleting them.
+	// DeadLetterExpired moves expired messages to the dead-letter queue instead of deleting them. It becomes true
+	// when a queue gains a DeadLetterQueue, unless it is set too.
 	DeadLetterExpired *bool `json:"deadLetterExpired,omitempty"`
 	// TenantConcurrency is the maximum number of messages that each tenant may have leased at a time, or 0 for
 	// no limit. All messages without a tenant count as one tenant.
@@ -77,7 +78,7 @@ type AppliedSettings struct {
 	MaxRetries                int        `json:"maxRetries"`
 	DedupWindowSeconds        int        `json:"dedupWindowSeconds"`
 	RetentionSeconds          int        `json:"retentionSeconds"`
-	EffectiveRetentionSeconds int        `json:"effectiveRetentionSeconds"` // RetentionSeconds, limited by the spool's maximum
+	EffectiveRetentionSeconds int        `json:"effectiveRetentionSeconds"` // RetentionSeconds, limited by the spool's maximum; 0 if messages never expire
 	RecvRateLimit             *RateLimit `json:"recvRateLimit"`             // nil if there is no limit
 	Paused                    bool       `json:"paused,omitempty"`
 

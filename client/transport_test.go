@@ -147,15 +147,15 @@ func TestLargeDownloadOutlastsSilence(t *testing.T) {
 
 func TestWhichRequestsAreExpendable(t *testing.T) {
 	c, withoutRetries := &Client{config: Config{RetryFor: time.Minute}}, &Client{config: Config{RetryFor: -1}}
-	receive := c.receiveCall("q", "/recv", ReceiveOptions{})
+	receive := func() call { return c.receiveCall("q", "/recv", ReceiveOptions{}) }
 	for name, test := range map[string]struct {
 		call call
 		want bool
 	}{
 		"read":          {call{}, true},
 		"ack":           {c.settleCall(Settle{Op: OpAck}), true},
-		"keyed receive": {receive.keyed("k"), true},
-		"receive":       {receive, false},
+		"keyed receive": {receive().keyed("k"), true},
+		"receive":       {receive(), false},
 		"keyed send":    {(&Message{Key: "k"}).call(""), true},
 		"large send":    {(&Message{Key: "k", Payload: make([]byte, 1<<20)}).call(""), false},
 		"send":          {new(Message).call(""), false},

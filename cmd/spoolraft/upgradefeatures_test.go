@@ -13,7 +13,7 @@ import (
 type features map[string]func(*testing.T, *api.Client) error
 
 // newFeatures need a later log version than that of the latest release. After a release, they move to releasedFeatures.
-var newFeatures = features{}
+var newFeatures = features{"no retention": changes(api.Settings{RetentionSeconds: new(0)})}
 
 // releasedFeatures must work in every mix of the latest release and the current build.
 var releasedFeatures = features{

@@ -26,7 +26,7 @@ func (s *Spool) Drafts() (drafts []queuefile.Draft, warnings []string, _ error) 
 		if have.Paused {
 			warnings = append(warnings, fmt.Sprintf("the queue %s is paused: remove that line from its file when you resume it, or apply pauses it again", q.Name))
 		}
-		own := clientFields(have, differing(withDefaults(fsm.Patch{}), have))
+		own := clientFields(have, withExpiry(differing(withDefaults(fsm.Patch{}), have)))
 		drafts = append(drafts, queuefile.Draft{Kind: kindQueue, Name: q.Name, Settings: encode(own)})
 	}
 	for _, t := range sorted(s.topics) {

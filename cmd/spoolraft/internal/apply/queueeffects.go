@@ -32,7 +32,7 @@ var settingEffects = []struct {
 }
 
 const (
-	pauseEffect    = "consumers get nothing until you run spoolraft queue resume, while sends continue and retention keeps running"
+	pauseEffect    = "consumers get nothing until you run spoolraft queue resume, while sends continue and any retention keeps running"
 	coalesceEffect = "a new message replaces the waiting message of its group"
 	fifoEffect     = "every send of an SQS client is rejected, because a FIFO queue needs dedupWindowSeconds"
 )
@@ -52,8 +52,8 @@ func (p *planner) effectsOfUpdate(name string, have, want fsm.Settings) (effects
 }
 
 func (p *planner) withinQuota(s fsm.Settings) fsm.Settings {
-	if p.exceedsRetentionQuota(s) {
-		s.RetentionSeconds = uint32(p.spool.MaxRetentionSeconds)
+	if quota := uint32(p.spool.MaxRetentionSeconds); isShorter(quota, s.RetentionSeconds) {
+		s.RetentionSeconds = quota
 	}
 	return s
 }
@@ -96,7 +96,7 @@ func span(seconds uint32) string { return term.Span(int(seconds)) }
 func leaseEffect(have, want fsm.Settings) string {
 	switch {
 	case want.LeaseTimeoutSeconds == 0:
-		return "new leases no longer time out, so the messages of a crashed consumer stay leased until you take them back or their retention ends"
+		return "new leases no longer time out, so the messages of a crashed consumer stay leased until you take them back or they expire"
 	case have.LeaseTimeoutSeconds == 0, want.LeaseTimeoutSeconds < have.LeaseTimeoutSeconds:
 		return fmt.Sprintf("a consumer that works for more than %s without renewing loses its lease, and the message is delivered again", span(want.LeaseTimeoutSeconds))
 	}
@@ -108,7 +108,7 @@ func retriesEffect(have, want fsm.Settings) string {
 	case have.UnlimitedRetries && want.UnlimitedRetries:
 		return ""
 	case want.UnlimitedRetries:
-		return "a message that keeps failing is retried until its retention ends, and holds up its group meanwhile"
+		return "a message that keeps failing is retried until it succeeds or expires, and holds up its group meanwhile"
 	case have.UnlimitedRetries, want.MaxRetries < have.MaxRetries:
 		return fmt.Sprintf("a message fails for good when its attempt number %d fails, or its next one if it is already beyond that", want.MaxRetries+1)
 	}
@@ -135,9 +135,9 @@ func deadLetterEffect(have, want fsm.Settings) string {
 
 func expiryEffect(have, want fsm.Settings) string {
 	if want.DeadLetterExpired {
-		return "the consumers of " + want.DeadLetterQueue + " also get the messages whose retention has ended"
+		return "the consumers of " + want.DeadLetterQueue + " also get any message that expires"
 	}
-	return "the consumers of " + have.DeadLetterQueue + " no longer get the messages whose retention has ended"
+	return "the consumers of " + have.DeadLetterQueue + " no longer get any message that expires"
 }
 
 // windowEffect describes a changed deduplication window of a queue or a topic.
@@ -152,7 +152,10 @@ func windowEffect(request string, have, want int) string {
 }
 
 func retentionEffect(have, want fsm.Settings) string {
-	if want.RetentionSeconds < have.RetentionSeconds {
+	switch {
+	case want.RetentionSeconds == 0:
+		return "messages no longer expire, so they count toward the spool's quotas until someone settles them"
+	case isShorter(want.RetentionSeconds, have.RetentionSeconds):
 		return fmt.Sprintf("consumers have only %s to ack a message before it expires", span(want.RetentionSeconds))
 	}
 	return fmt.Sprintf("consumers get messages that have waited for up to %s, and those count toward the spool's quotas meanwhile", span(want.RetentionSeconds))

@@ -44,7 +44,8 @@ func (p *planner) createQueues(files []*queuefile.File) {
 		p.put(false, Step{
 			Object: Object{kindQueue, f.Name}, Changes: changes(nil, shownFields(want, set)), Effects: p.effectsOfNewQueue(f.Name, want),
 			run: func(ctx context.Context, api *client.Client) error {
-				_, err := api.CreateQueue(ctx, f.Name, convert[client.Settings](clientFields(want, set|laterDefaults.Set)))
+				sent := withExpiry(set) | laterDefaults.Set | f.Settings.Set&fsm.FieldRetention
+				_, err := api.CreateQueue(ctx, f.Name, convert[client.Settings](clientFields(want, sent)))
 				return err
 			},
 		})
@@ -69,10 +70,10 @@ func (p *planner) updateQueue(f *queuefile.File, q client.QueueCounts) {
 	}
 	set := differing(have, want)
 	p.put(true, Step{
-		Object: Object{kindQueue, f.Name}, Changes: changes(shownFields(have, set), shownFields(want, set)), Losses: lossesOfUpdate(q, want),
+		Object: Object{kindQueue, f.Name}, Changes: changes(shownFields(have, set), shownFields(want, set)), Losses: lossesOfUpdate(q, p.withinQuota(want)),
 		Effects: p.effectsOfUpdate(f.Name, have, want),
 		run: func(ctx context.Context, api *client.Client) error {
-			_, err := api.UpdateQueueByUID(ctx, f.Name, q.UID, convert[client.Settings](clientFields(want, set)))
+			_, err := api.UpdateQueueByUID(ctx, f.Name, q.UID, convert[client.Settings](clientFields(want, withExpiry(set))))
 			return err
 		},
 	})
@@ -82,9 +83,8 @@ func (p *planner) updateQueue(f *queuefile.File, q client.QueueCounts) {
 func (p *planner) wantedSettings(f *queuefile.File, have fsm.Settings) fsm.Settings {
 	want := withDefaults(f.Settings)
 	want.Paused = want.Paused || have.Paused
-	// An update cannot ask for a default above the quota. Every value from the quota up has the default's effect.
-	if omitted := f.Settings.Set&fsm.FieldRetention == 0; omitted && p.exceedsRetentionQuota(want) {
-		want.RetentionSeconds = max(have.RetentionSeconds, uint32(p.spool.MaxRetentionSeconds))
+	if omitted := f.Settings.Set&fsm.FieldRetention == 0; omitted && !p.spool.removesRetention {
+		want.RetentionSeconds = have.RetentionSeconds
 	}
 	return want
 }
@@ -103,16 +103,20 @@ func (p *planner) checkRetention(f *queuefile.File) {
 func lossesOfUpdate(q client.QueueCounts, want fsm.Settings) []string {
 	have := q.Settings
 	losses := lostKeys(have.DedupWindowSeconds, int(want.DedupWindowSeconds))
-	if retention := int(want.RetentionSeconds); retention < have.EffectiveRetentionSeconds {
+	retention := int(want.RetentionSeconds)
+	if isShorter(retention, have.EffectiveRetentionSeconds) {
 		losses = append(losses, fmt.Sprintf("expires the messages older than %s (the queue holds %d in all)", term.Span(retention), q.Stats.Total))
 	}
 	losesTarget := have.DeadLetterQueue != "" && want.DeadLetterQueue == ""
 	stopsSavingExpired := have.DeadLetterExpired && !want.DeadLetterExpired
-	if losesTarget || stopsSavingExpired {
+	if retention > 0 && (losesTarget || stopsSavingExpired) {
 		losses = append(losses, "lets retention delete messages that would have moved to "+have.DeadLetterQueue)
 	}
 	return losses
 }
+
+// isShorter compares two retentions in seconds, where 0 is endless.
+func isShorter[T int | uint32](a, b T) bool { return a > 0 && (b == 0 || a < b) }
 
 // lostKeys describes what a queue or topic forgets when its deduplication window changes.
 func lostKeys(oldWindow, newWindow int) []string {

@@ -8,13 +8,15 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi"
 )
 
-// laterDefaults has the settings whose defaults depend on the release that created a cluster. The API does not
+// laterDefaults has the settings whose defaults depend on the log version at which a cluster was created. The API does not
 // reveal a cluster's own, so a plan always uses today's.
 var laterDefaults = fsm.AdoptRules(fsm.LastVersion, true).Patch
 
 // withDefaults returns the settings of a file, and the defaults of those that it omits.
 func withDefaults(file fsm.Patch) fsm.Settings {
 	all := fsm.DefaultSettings()
+	all.RetentionSeconds = 0
+	all.DeadLetterExpired = file.To.DeadLetterQueue != ""
 	for _, patch := range []fsm.Patch{laterDefaults, file} {
 		for s := range patch.Set.Settings() {
 			reflect.ValueOf(s.Pointer(&all)).Elem().Set(reflect.ValueOf(s.Value(&patch.To)))
@@ -37,6 +39,14 @@ func differing(have, want fsm.Settings) (set fsm.Field) {
 		if s.Value(&have) != s.Value(&want) {
 			set |= s.Field
 		}
+	}
+	return set
+}
+
+// withExpiry adds deadLetterExpired to settings that name a dead-letter queue, because that changes its default.
+func withExpiry(set fsm.Field) fsm.Field {
+	if set&fsm.FieldDeadLetterQueue != 0 {
+		return set | fsm.FieldDeadLetterExpired
 	}
 	return set
 }

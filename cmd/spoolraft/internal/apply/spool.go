@@ -16,6 +16,8 @@ type Spool struct {
 	client.Spool
 	MaySend bool // whether the plan may store schedules, which needs the scope send
 
+	removesRetention bool // whether a queue may have no retention, which is not so during a held upgrade
+
 	queues    map[string]client.QueueCounts
 	topics    map[string]client.Topic
 	schedules map[string]client.Schedule
@@ -25,6 +27,10 @@ type Spool struct {
 
 // ReadSpool reads the contents of the client's spool.
 func ReadSpool(ctx context.Context, api *client.Client, quotas client.Spool) (*Spool, error) {
+	features, err := api.Features(ctx)
+	if err != nil {
+		return nil, err
+	}
 	queues, err := listAll(ctx, api.QueuesCounts)
 	if err != nil {
 		return nil, err
@@ -45,6 +51,8 @@ func ReadSpool(ctx context.Context, api *client.Client, quotas client.Spool) (*S
 		return nil, err
 	}
 	return &Spool{
+		removesRetention: slices.Contains(features, "noRetention"),
+
 		channels:  channels{hidden: true},
 		senders:   sendersByTarget(topics, schedules),
 		Spool:     quotas,

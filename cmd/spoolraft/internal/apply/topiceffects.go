@@ -19,10 +19,8 @@ func (p *planner) effectsOfNewTopic(f *queuefile.File, want client.AppliedTopicS
 	if want.DedupWindowSeconds == 0 {
 		effects = topicWindowEffects(f.Name, 0, 0)
 	}
-	if want.RequireMatch {
+	if want.RequireMatch || len(f.Topic.Subscriptions) == 0 {
 		effects = append(effects, unroutedIsRejected)
-	} else if len(f.Topic.Subscriptions) == 0 {
-		effects = append(effects, unroutedIsDropped)
 	}
 	if senders := p.spool.sendersOfNew(Object{kindTopic, f.Name}); len(senders) > 0 {
 		effects = append(effects, "it starts to get messages from "+strings.Join(senders, ", "))
@@ -71,7 +69,8 @@ func noMoreCopies(queue string) string {
 
 // unrouted says what becomes of a publish that a narrower filter or a deleted subscription leaves without a queue.
 func unrouted(f *queuefile.File) string {
-	if required := f.Topic.Settings.RequireMatch; required != nil && *required {
+	required := f.Topic.Settings.RequireMatch
+	if required != nil && *required || len(f.Topic.Subscriptions) == 0 {
 		return unroutedIsRejected
 	}
 	return unroutedIsDropped

@@ -61,6 +61,7 @@ func TestApplyPrintsItsPlan(t *testing.T) {
 	}
 	const plan = `create queue lost
 update queue jobs
+  deadLetterExpired: false -> true
   deadLetterQueue: null -> "lost"
   maxRetries: 3 -> 10
 update subscription orders/jobs
@@ -103,20 +104,41 @@ func TestApplySetsAndResetsEverySetting(t *testing.T) {
 
 	s.applies(queueFiles{"q": "retentionSeconds: 60"}, "--force", exit.Done)
 	s.ok("spool update default --max-retention 1h")
-	s.applies(queueFiles{"q": "", "plain": "", "new": ""}, "", exit.Done, "retentionSeconds: 60 -> 3600")
+	s.applies(queueFiles{"q": "", "plain": "", "new": ""}, "", exit.Done, "retentionSeconds: 60 -> 0")
 	s.applies(queueFiles{"q": "", "plain": "", "new": ""}, "--check", exit.Done)
+}
+
+func TestApplyKeepsADeclinedExpiry(t *testing.T) {
+	t.Parallel()
+	s := newShell(t)
+	const declined = "{deadLetterQueue: dead, deadLetterExpired: false}"
+	s.applies(queueFiles{"dead": "", "born": declined, "later": ""}, "", exit.Done)
+	s.applies(queueFiles{"dead": "", "born": declined, "later": declined}, "", exit.Done)
+	s.applies(queueFiles{"dead": "", "born": declined, "later": declined}, "--check", exit.Done)
+}
+
+func TestApplyLeavesAnOmittedRetentionAloneDuringAHeldUpgrade(t *testing.T) {
+	empty := reply{status: 200, body: `{"items":[]}`}
+	for features, removes := range map[string]bool{`["delivery"]`: false, `["delivery","noRetention"]`: true} {
+		got, _ := run(t, "", []string{"apply", "--dry-run", queueFiles{"jobs": ""}.write(t)},
+			reply{status: 200, body: `{"scopes":["read","admin"]}`}, reply{status: 200, body: `{"name":"default"}`}, reply{status: 200, body: `{"features":` + features + `}`},
+			reply{status: 200, body: `{"items":[` + queueJSON + `]}`}, empty, empty, empty)
+		if !strings.Contains(got.stdout, "update queue jobs") || strings.Contains(got.stdout, "retentionSeconds: 345600 -> 0") != removes {
+			t.Errorf("with the features %s: %+v", features, got)
+		}
+	}
 }
 
 func TestApplyDestroysNothingUnasked(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
-	s.applies(queueFiles{"jobs": "", "keyed": "dedupWindowSeconds: 60", "saved": "{deadLetterQueue: jobs, deadLetterExpired: true}",
-		"failing": "deadLetterQueue: jobs", "t.topic": "", "old.schedule": yearly}, "", exit.Done)
+	s.applies(queueFiles{"jobs": "", "keyed": "dedupWindowSeconds: 60", "saved": "{deadLetterQueue: jobs, retentionSeconds: 60}",
+		"failing": "{deadLetterQueue: jobs, deadLetterExpired: false, retentionSeconds: 60}", "t.topic": "", "old.schedule": yearly}, "", exit.Done)
 	s.refuses(queueFiles{"keyed": "dedupWindowSeconds: 61"}, "", "keys of the last 1m")
 	s.refuses(queueFiles{"t.topic": "dedupWindowSeconds: 61"}, "", "keys of the last 5m")
 	s.refuses(queueFiles{"jobs": "retentionSeconds: 3600"}, "", "messages older than 1h")
-	s.refuses(queueFiles{"saved": "deadLetterQueue: jobs"}, "", "would have moved to jobs")
-	s.refuses(queueFiles{"failing": ""}, "", "would have moved to jobs")
+	s.refuses(queueFiles{"saved": "{deadLetterQueue: jobs, deadLetterExpired: false, retentionSeconds: 60}"}, "", "would have moved to jobs")
+	s.refuses(queueFiles{"failing": "retentionSeconds: 60"}, "", "would have moved to jobs")
 	s.refuses(queueFiles{"jobs": ""}, "--prune", "delete topic t\n  needs --force")
 	s.refuses(queueFiles{}, "--prune --force", "has no queue files")
 	s.refuses(queueFiles{"new.schedule": yearly}, "--force", "the same schedule runs as old")
@@ -124,8 +146,8 @@ func TestApplyDestroysNothingUnasked(t *testing.T) {
 	s.ok("queue pause jobs")
 	s.ok("schedule pause old")
 	s.refuses(queueFiles{"jobs": "", "new.schedule": yearly}, "--prune --force", "is paused as old")
-	s.applies(queueFiles{"jobs": "{paused: false, dedupWindowSeconds: 60, retentionSeconds: 999999}", "old.schedule": yearly + "payload: x"}, "", exit.Done, "jobs stays paused")
-	s.prints("queue get jobs --json", `"paused":true`, "999999")
+	s.applies(queueFiles{"jobs": "{paused: false, dedupWindowSeconds: 60, maxRetries: 9999}", "old.schedule": yearly + "payload: x"}, "", exit.Done, "jobs stays paused")
+	s.prints("queue get jobs --json", `"paused":true`, "9999")
 	s.prints("schedule get old --json", `"state":"paused"`, `"payload":"x"`)
 
 	s.ok("send keyed last")

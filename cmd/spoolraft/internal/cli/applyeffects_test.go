@@ -34,15 +34,16 @@ func TestApplyStatesTheEffectOfEverySetting(t *testing.T) {
 		{"q", "", "leaseTimeoutSeconds: 5", "more than 5s without renewing", "wait for up to 5m"},
 		{"q", "", "leaseTimeoutSeconds: 0", "no longer time out", "more than 5m without renewing"},
 		{"q", "", "maxRetries: 0", "attempt number 1 fails", "up to 11 times"},
-		{"q", "", "unlimitedRetries: true", "until its retention ends", "attempt number 11 fails"},
+		{"q", "", "unlimitedRetries: true", "until it succeeds or expires", "attempt number 11 fails"},
 		{"q", "", "retryBackoff: {initialSeconds: 2, maxSeconds: 60}", "2s before its first retry, and for up to 1m", "retried at once"},
 		{"q", "", withTarget, "including the stored ones, move to jobs", "block their groups"},
 		{"q", withTarget, "deadLetterQueue: other", "earlier dead letters stay in jobs", "move to jobs"},
-		{"q", withTarget, withTarget + "deadLetterExpired: true", "jobs also get", "jobs no longer get"},
+		{"q", withTarget + "deadLetterExpired: false", withTarget + "deadLetterExpired: true", "jobs also get", "jobs no longer get"},
 		{"q", "", "dedupWindowSeconds: 60", "repeated within 1m", "every send with a deduplication key is rejected"},
 		{"q", "dedupWindowSeconds: 5", "dedupWindowSeconds: 60", "earlier send is stored again", "recognized for 5s"},
 		{"q:fifo", "dedupWindowSeconds: 5", "", "every send of an SQS client is rejected", "repeated within 5s"},
-		{"q", "", "retentionSeconds: 60", "only 1m to ack", "waited for up to 4d"},
+		{"q", "", "retentionSeconds: 60", "only 1m to ack", "no longer expire"},
+		{"q", "retentionSeconds: 120", "retentionSeconds: 60", "only 1m to ack", "waited for up to 2m"},
 		{"q", "", "recvRateLimit: {intervalMicros: 500000, burst: 3}", "every 500ms after a burst of 3", "as fast as"},
 		{"q", "", "tenantConcurrency: 1", "without a tenant count as one tenant", "occupy every consumer"},
 		{"q", "", "paused: true", "consumers get nothing", "stays paused"},
@@ -115,7 +116,7 @@ func TestApplyNamesTheChannelsThatItBreaks(t *testing.T) {
 		`{"scopes":["read","admin"],"spools":["default"]}`: {"any channel that sends to it fails"},
 	} {
 		got, _ := run(t, "", []string{"apply", "--prune", "--dry-run", queueFiles{"new": ""}.write(t)},
-			reply{status: 200, body: key}, reply{status: 200, body: `{"name":"default"}`},
+			reply{status: 200, body: key}, reply{status: 200, body: `{"name":"default"}`}, reply{status: 200, body: `{"features":[]}`},
 			reply{status: 200, body: `{"items":[` + queueJSON + `]}`}, empty, empty, reply{status: 200, body: channels})
 		for _, text := range want {
 			if !strings.Contains(got.stdout, "queue jobs: "+text) || strings.Contains(got.stdout, "elsewhere") {

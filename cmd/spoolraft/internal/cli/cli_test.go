@@ -209,7 +209,7 @@ func TestOutput(t *testing.T) {
 		{"faults-clear", "faults clear", "", []reply{{status: 204}}},
 		{"faults-clear-two", "faults clear 1 2", "", []reply{{status: 204}}},
 		{"queue-purge", "queue purge jobs --state failed --job j1", "", []reply{{status: 201, body: jobJSON("discard", "running", 0)}, {status: 200, body: jobJSON("discard", "done", 1080)}}},
-		{"queue-recover", "queue recover jobs --job j1 --detach --json", "", []reply{{status: 200, body: queueJSON}, {status: 201, body: jobJSON("recover", "running", 0)}}},
+		{"queue-recover", "queue recover jobs --job j1 --detach --json", "", []reply{{status: 201, body: jobJSON("recover", "running", 0)}}},
 		{"queue-move", "queue move jobs --to parked --job j1", "", []reply{{status: 201, body: jobJSON("move", "done", 80)}}},
 		{"queue-redrive", "queue redrive dead --per-second 50 --job j1", "", []reply{{status: 201, body: jobJSON("move", "done", 80)}}},
 		{"queue-jobs", "queue jobs jobs", "", []reply{{status: 200, body: `{"items":[` + jobJSON("move", "stopped", 80) + `]}`}}},

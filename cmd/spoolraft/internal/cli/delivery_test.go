@@ -188,29 +188,40 @@ func (s shell) only(queue string) client.MessageInfo {
 	return page.Items[0]
 }
 
-func TestRecoveryOfMessagesThatExpireSoon(t *testing.T) {
+func TestOneCommandRemovesARetentionFromAllQueues(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
-	for n, tt := range []struct {
-		command, retention string
-		warns, restarts    bool
-	}{
-		{"queue recover QUEUE", "30m", true, false},
-		{"queue recover QUEUE", "2h", false, false},
-		{"queue recover QUEUE --restart-retention", "30m", false, true},
-		{"queue recover QUEUE --restart-retention=false", "30m", false, false},
-		{"recover HANDLE", "30m", true, false},
-		{"recover HANDLE", "2h", false, false},
-		{"recover HANDLE --restart-retention", "30m", false, true},
-		{"recover HANDLE --delay 1", "30m", false, true},
+	want := map[string]int{"chosen": 3600}
+	s.ok("queue create chosen --retention 1h")
+	for i := range 120 { // They take more than one page.
+		name := fmt.Sprint("old", i)
+		if _, err := s.api.CreateQueue(t.Context(), name, client.Settings{RetentionSeconds: new(345_600)}); err != nil {
+			t.Fatal(err)
+		}
+		want[name] = 0
+	}
+	s.exits(exit.Usage, "requires --retention 0", "", "queue update --all-with-retention 4d --retention 1m")
+	s.exits(exit.Done, "from 120 of", "", "queue update --all-with-retention 4d --retention 0")
+	for name, seconds := range want {
+		if q, err := s.api.Queue(t.Context(), name); err != nil || q.Settings.RetentionSeconds != seconds {
+			t.Errorf("%s has %+v: %v", name, q.Settings, err)
+		}
+	}
+}
+
+func TestEveryRecoveryRestartsTheRetention(t *testing.T) {
+	t.Parallel()
+	s := newShell(t)
+	for n, command := range []string{
+		"queue recover QUEUE", "queue recover QUEUE --restart-retention", "recover HANDLE", "recover HANDLE --restart-retention", "recover HANDLE --delay 1",
 	} {
 		queue := fmt.Sprint("q", n)
-		before := s.failOne(queue, tt.retention)
+		before := s.failOne(queue, "30m")
 		s.await(queue, func(c client.Counts) bool { return c.SampledAt.After(before.CreatedAt) })
-		got := s.exits(exit.Done, "", "", strings.NewReplacer("QUEUE", queue, "HANDLE", before.Handle).Replace(tt.command))
+		got := s.exits(exit.Done, "", "", strings.NewReplacer("QUEUE", queue, "HANDLE", before.Handle).Replace(command))
 		after := s.only(queue)
-		if after.State == "failed" || strings.Contains(got.stderr, "--restart-retention") != tt.warns || after.ExpiresAt.After(before.ExpiresAt) != tt.restarts {
-			t.Errorf("%+v: said %q, and %+v became %+v", tt, got.stderr, before, after)
+		if after.State == "failed" || strings.Contains(got.stderr, "retention") || !after.ExpiresAt.After(before.ExpiresAt) {
+			t.Errorf("%s: said %q, and %+v became %+v", command, got.stderr, before, after)
 		}
 	}
 }

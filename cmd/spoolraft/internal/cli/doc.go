@@ -17,7 +17,7 @@
 //	work.go                     the flags and the help of work
 //	messages.go, job.go         messages, inspect and recover; bulk jobs, such as queue purge and queue move
 //	delivery.go, leftout.go     how a message is shown, and notes on those that a command passed over
-//	settings.go, retention.go   the flags of queue settings; restarting a recovered message's retention
+//	settings.go                 the flags of queue settings
 //	fault*.go                   fault rules, and the tests of producers and consumers
 //	input.go, output.go         standard input; tables
 //	empty.go, text.go           rules for the values of all flags

@@ -42,10 +42,9 @@ func queueRecoverCommand() *cobra.Command {
 	return jobCommand(client.Job{Action: client.RecoverAll}, &cobra.Command{
 		Use:   "recover QUEUE",
 		Short: "Return all failed messages to their queue",
-		Long: `Return all failed messages to their queue and reset their retry counts. They keep their
-expiry times unless you use --restart-retention. If one expires within an hour, the
-command warns, and at a terminal it offers to restart retention.` + jobHelp,
-		Example: `  spoolraft queue recover jobs --restart-retention`,
+		Long: `Return all failed messages to their queue and reset their retry counts. Any retention
+restarts.` + jobHelp,
+		Example: `  spoolraft queue recover jobs`,
 	})
 }
 
@@ -86,7 +85,8 @@ func jobCommand(j client.Job, c *cobra.Command) *cobra.Command {
 	case runsNow(j):
 		f.BoolVar(&j.IncludeLater, "include-later", false, "also run the messages that were sent or released with a delay or a delivery time")
 	case recoversFailed:
-		f.Bool(flagRestartRetention, false, restartRetentionUsage)
+		acceptRestartRetention(f)
+		j.RestartRetention = true
 	default:
 		f.StringVar(&j.State, "state", "", "only messages in this state: failed, visible or delayed (default: all)")
 	}
@@ -106,11 +106,6 @@ func jobCommand(j client.Job, c *cobra.Command) *cobra.Command {
 			return exit.Usagef(`specify the destination with --to QUEUE, or use "spoolraft queue redrive" to return dead letters to their origin`)
 		case f.Changed("per-second") && j.PerSecond < 1:
 			return exit.Usagef("--per-second must be at least 1")
-		case recoversFailed:
-			j.RestartRetention = offerRestart(c, "a failed message", func(ctx context.Context) (now, at time.Time) {
-				q, _ := api.QueueCounts(ctx, args[0])
-				return q.Stats.SampledAt, q.Stats.FailedExpiresAt
-			})
 		}
 		if j.ID == "" {
 			j.ID = rand.Text()

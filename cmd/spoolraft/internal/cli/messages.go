@@ -2,7 +2,6 @@ package cli
 
 import (
 	"cmp"
-	"context"
 	"io"
 	"slices"
 	"strconv"
@@ -134,27 +133,18 @@ func recoverCommand() *cobra.Command {
 		delay term.Seconds
 	)
 	c := &cobra.Command{
-		Use:   "recover HANDLE",
-		Short: "Return a failed message to its queue",
-		Long: `Return a failed message to its queue and reset its retry count. It keeps its expiry time
-unless you use --restart-retention or --delay. If it expires within an hour, the command
-warns, and at a terminal it offers to restart retention.`,
+		Use:     "recover HANDLE",
+		Short:   "Return a failed message to its queue",
+		Long:    `Return a failed message to its queue and reset its retry count. Any retention restarts.`,
 		GroupID: groupMessages,
-		Example: `  spoolraft recover "$HANDLE" --restart-retention
+		Example: `  spoolraft recover "$HANDLE"
   spoolraft recover "$HANDLE" --delay 1m`,
 		Args: cobra.ExactArgs(1),
 	}
-	c.Flags().Var(&delay, "delay", "time before the message becomes visible; a delay also restarts retention")
-	c.Flags().Bool(flagRestartRetention, false, restartRetentionUsage)
+	c.Flags().Var(&delay, "delay", "time before the message becomes visible")
+	acceptRestartRetention(c.Flags())
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
-		o := client.RecoverOptions{Delay: time.Duration(delay)}
-		o.RestartRetention = delay == 0 && offerRestart(c, "the message", func(ctx context.Context) (now, at time.Time) {
-			if m, _ := api.Inspect(ctx, args[0]); m.State == "failed" {
-				at = m.ExpiresAt
-			}
-			return time.Now(), at
-		})
-		err := api.RecoverWith(c.Context(), args[0], o)
+		err := api.RecoverWith(c.Context(), args[0], client.RecoverOptions{Delay: time.Duration(delay), RestartRetention: true})
 		return advise(err, "Repeat the command. If it then reports stale_token, this attempt succeeded or the message has changed.")
 	})
 }

@@ -11,8 +11,7 @@ func queuePauseCommand() *cobra.Command {
 		Use:   "pause QUEUE",
 		Short: "Pause deliveries from a queue",
 		Long: `Pause deliveries from a queue. Consumers wait as if it were empty. Sends are still
-stored and existing leases can be settled. Messages continue to age, so raise the
-retention before a long pause.`,
+stored and existing leases can be settled. Any retention keeps running.`,
 		Example: `  spoolraft queue pause jobs`,
 	})
 }

@@ -40,11 +40,11 @@ func queueCreateCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "create QUEUE",
 		Short: "Create a queue",
-		Long: `Create a queue. The defaults are a lease timeout of 5m, 10 retries, a retention of 4d,
-and no deduplication, backoff, dead-letter queue or rate limit.`,
+		Long: `Create a queue. The defaults are a lease timeout of 5m and 10 retries, with no retention,
+deduplication, backoff, dead-letter queue or rate limit.`,
 		Example: `  spoolraft queue create jobs
   spoolraft queue create orders --dedup-window 1h --lease-timeout 2m --max-retries 10
-  spoolraft queue create mails --retry-backoff 1s:5m --dead-letter-queue mails-dead --dead-letter-expired
+  spoolraft queue create mails --retry-backoff 1s:5m --dead-letter-queue mails-dead
   spoolraft queue create reindex --coalesce throttle --dead-letter-queue dead --dedup-window 1h`,
 		Args: cobra.ExactArgs(1),
 	}
@@ -113,35 +113,6 @@ func countRows(s client.Counts) (rows [][]string) {
 	return timed(rows, "Last receive", s.LastReceiveAt)
 }
 
-func queueUpdateCommand() *cobra.Command {
-	var (
-		r   remote
-		s   settingFlags
-		uid string
-	)
-	c := &cobra.Command{
-		Use:   "update QUEUE",
-		Short: "Change the settings of a queue",
-		Long: `Change the settings of a queue. Omitted settings keep their values. Changing
---dedup-window clears all deduplication keys of the queue.`,
-		Example: `  spoolraft queue update jobs --max-retries 10
-  spoolraft queue update jobs --recv-rate-limit off`,
-		Args: cobra.ExactArgs(1),
-	}
-	s.add(c.Flags())
-	c.Flags().BoolVar(&s.noDeadLetters, flagNoDeadLetters, false, "keep failed messages in this queue")
-	c.MarkFlagsMutuallyExclusive(flagDeadLetters, flagNoDeadLetters)
-	c.Flags().StringVar(&uid, "uid", "", "update the queue only if it has this UID, and not if it has been recreated")
-	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
-		settings := s.given(c.Flags())
-		if settings == (client.Settings{}) {
-			return exit.Usagef("nothing to change: give at least one setting")
-		}
-		q, err := api.UpdateQueueByUID(c.Context(), args[0], uid, settings)
-		return r.printQueue(c, q, err)
-	})
-}
-
 func queueDeleteCommand() *cobra.Command {
 	var (
 		r            remote
@@ -193,7 +164,7 @@ func queueListCommand() *cobra.Command {
 		for _, q := range page.Items {
 			rows = append(rows, []string{
 				q.Name, queueState(q.Queue), term.Span(q.Settings.LeaseTimeoutSeconds), retries(q.Settings), term.Span(q.Settings.DedupWindowSeconds),
-				term.Span(q.Settings.EffectiveRetentionSeconds), rate(q.Settings.RecvRateLimit), q.CreatedAt.Format(time.RFC3339), count(q.Stats.Total), count(q.Stats.Failed),
+				retention(q.Settings.EffectiveRetentionSeconds), rate(q.Settings.RecvRateLimit), q.CreatedAt.Format(time.RFC3339), count(q.Stats.Total), count(q.Stats.Failed),
 			})
 		}
 		more(c.ErrOrStderr(), page.Next)
@@ -217,7 +188,7 @@ func (r *remote) printQueue(c *cobra.Command, q client.Queue, err error, further
 		{"Lease timeout", term.Span(q.Settings.LeaseTimeoutSeconds)},
 		{"Max retries", retries(q.Settings)},
 		{"Dedup window", term.Span(q.Settings.DedupWindowSeconds)},
-		{"Retention", term.Span(q.Settings.RetentionSeconds) + effective(q.Settings)},
+		{"Retention", retention(q.Settings.RetentionSeconds) + effective(q.Settings)},
 		{"Recv rate limit", rate(q.Settings.RecvRateLimit)},
 	}
 	rows = optional(rows, "Retry backoff", (*backoffFlag)(&q.Settings.RetryBackoff).String())
@@ -258,6 +229,13 @@ func queueState(q client.Queue) string {
 		return "paused"
 	}
 	return q.State + ",paused"
+}
+
+func retention(seconds int) string {
+	if seconds == 0 {
+		return "none"
+	}
+	return term.Span(seconds)
 }
 
 func effective(s client.AppliedSettings) string {

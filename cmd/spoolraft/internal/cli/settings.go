@@ -45,9 +45,9 @@ func (s *settingFlags) add(f *pflag.FlagSet) {
 	f.BoolVar(&s.unlimited, flagUnlimited, false, "ignore --max-retries; --unlimited-retries=false turns this off")
 	f.Var(&s.backoff, flagBackoff, "exponential backoff between retries as INITIAL:MAX, such as 1s:5m, or off")
 	f.StringVar(&s.deadLetters, flagDeadLetters, "", "existing queue that failed messages move to")
-	f.BoolVar(&s.deadLetterExpired, flagExpired, false, "move expired messages to the dead-letter queue instead of deleting them")
+	f.BoolVar(&s.deadLetterExpired, flagExpired, false, "move expired messages to the dead-letter queue, which a first --dead-letter-queue turns on; --dead-letter-expired=false deletes them")
 	f.Var(&s.window, flagWindow, "how long a deduplication key is remembered (0: sends with a key are rejected)")
-	f.Var(&s.retention, flagRetention, "how long a message is kept before it expires")
+	f.Var(&s.retention, flagRetention, "how long a message is kept before it expires (0: until it is settled)")
 	f.Var(&s.rate, flagRate, "maximum delivery rate: 100/s, '100/s burst 500', MICROSECONDS:BURST or off")
 	f.IntVar(&s.perTenant, flagPerTenant, 0, "maximum number of leased messages of each tenant; messages without a tenant count as one (0: no limit)")
 	f.StringVar(&s.coalesce, flagCoalesce, "", "throttle or debounce: a new message replaces the waiting one of its group; fixed at creation, and requires --dead-letter-queue")
@@ -72,6 +72,13 @@ func (s *settingFlags) given(f *pflag.FlagSet) client.Settings {
 		p.DeadLetterQueue = new("")
 	}
 	return p
+}
+
+// acceptRestartRetention adds a flag that has no effect, because the command always asks for the restart.
+func acceptRestartRetention(f *pflag.FlagSet) {
+	const name = "restart-retention"
+	f.Bool(name, true, "")
+	f.Lookup(name).Hidden = true
 }
 
 func ifChanged[T any](f *pflag.FlagSet, name string, value T) *T {

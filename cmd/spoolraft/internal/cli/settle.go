@@ -97,7 +97,7 @@ func failCommand() *cobra.Command {
 		Use:   "fail LEASE",
 		Short: "Fail a message without further retries",
 		Long: `Fail a message without further retries. It moves to the queue's dead-letter queue if there
-is one. Otherwise it stays until it is recovered, discarded or expired.`,
+is one. Otherwise it stays until it is recovered or discarded, or any retention ends.`,
 		Example: `  spoolraft fail "$LEASE" --reason 'unknown customer'`,
 	}
 	c.Flags().StringVar(&s.Reason, "reason", "", reasonUsage)

@@ -11,7 +11,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 )
@@ -93,24 +92,6 @@ func openTerminal(t *testing.T, columns uint16) (screen, terminal *os.File) {
 		t.Fatal(err)
 	}
 	return screen, terminal
-}
-
-func TestRecoveryOffersToRestartRetention(t *testing.T) {
-	t.Parallel()
-	s := newShell(t)
-	for n, answer := range []string{"n\n", "\n"} {
-		queue := fmt.Sprint("q", n)
-		before := s.failOne(queue, "30m")
-		s.await(queue, func(c client.Counts) bool { return c.SampledAt.After(before.CreatedAt) })
-		screen, terminal := openTerminal(t, 80)
-		if _, err := screen.WriteString(answer); err != nil {
-			t.Fatal(err)
-		}
-		code := Run(t.Context(), s.args("queue recover", queue), terminal, io.Discard, terminal)
-		if after := s.only(queue); code != exit.Done || after.State != "visible" || after.ExpiresAt.After(before.ExpiresAt) != (answer == "\n") {
-			t.Errorf("%q: exit code %d, and %+v became %+v", answer, code, before, after)
-		}
-	}
 }
 
 func TestImportShowsProgress(t *testing.T) {

@@ -15,7 +15,7 @@ func TestTopicCommands(t *testing.T) {
 	s.ok("queue create large")
 	s.prints("topic create orders --dedup-window 1h", "Dedup window 1h", "Require match no")
 	s.exits(exit.Refused, "run: spoolraft topic update orders", "", "topic create orders")
-	s.prints("publish orders early", "published to 0 queues")
+	s.exits(exit.Refused, "has no subscription", "", "publish orders early")
 	s.ok("topic subscribe orders all")
 	const filter = `{"total":[{"numeric":[">=",100]}]}`
 	s.prints("topic subscribe orders large --filter-on payload --filter "+filter, "large active 0 0 0 plain payload "+filter)
@@ -35,8 +35,8 @@ func TestTopicCommands(t *testing.T) {
 	s.exits(exit.Usage, "unknown flag: --handle", "", "publish orders x --handle")
 	s.holds("all", `{"total":100}`, "")
 	s.holds("large", `{"total":100}`)
-	s.prints("topic get orders", "Published 3, of which 1 reached no queue", "large active 1 1 0")
-	s.prints("topic list", "orders 2 1h no 3 1")
+	s.prints("topic get orders", "Published 2, of which 0 reached no queue", "large active 1 1 0")
+	s.prints("topic list", "orders 2 1h no 2 0")
 	if got := runAlone("", []string{"__complete", "publish", "--api", s.url, "--key", "k", "or"}); got.stdout != "orders\n:4\n" {
 		t.Errorf("completion returned %+v", got)
 	}

@@ -66,6 +66,8 @@ func TestALeaderComparesOnlyWhatTheOthersReport(t *testing.T) {
 		"the followers do not reach each other": {ms, WriteTime{80 * ms, 600 * ms}, WriteTime{ms, 0}, false},
 		"all are loaded":                        {ms, WriteTime{80 * ms, ms}, WriteTime{60 * ms, ms}, false},
 		"only the leader applies slowly":        {ms, WriteTime{80 * ms, ms}, WriteTime{ms, ms}, true},
+		"the round trips differ by jitter":      {ms, WriteTime{ms, 300 * ms}, WriteTime{ms, 220 * ms}, false},
+		"only the leader is distant":            {ms, WriteTime{ms, 300 * ms}, WriteTime{ms, 150 * ms}, true},
 		"over the limit with slow disks":        {300 * ms, WriteTime{300 * ms, 600 * ms}, WriteTime{300 * ms, ms}, true},
 		"over the limit, but still faster":      {ms, WriteTime{ms, 600 * ms}, WriteTime{900 * ms, ms}, false},
 	} {

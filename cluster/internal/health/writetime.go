@@ -38,10 +38,12 @@ func (t WriteTime) Harmless() bool { return t.total() < harmlessFsync/2 }
 
 func (t WriteTime) total() time.Duration { return t.Local + t.Network }
 
-// farLongerThan requires a margin only for the local time, which varies far more than the shortest round trip.
+// farLongerThan requires a margin for both parts, because jitter makes equal nodes differ. The margin for the network
+// is the smaller one, since the shortest round trip varies far less than the local time.
 func (t WriteTime) farLongerThan(offer WriteTime) bool {
 	saving := WriteTime{t.Local - offer.Local, t.Network - offer.Network}
-	beyondNoise := t.total() >= noiseFactor(t.Local)*offer.Local+offer.Network
+	withMargin := WriteTime{noiseFactor(t.Local) * offer.Local, offer.Network * 3 / 2}
+	beyondNoise := t.total() >= withMargin.total()
 	tooDistant := excessive(t.Network) // That is no noise, however slow the disks are.
 	return (beyondNoise || tooDistant) && !saving.Harmless()
 }

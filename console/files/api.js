@@ -246,7 +246,7 @@ export const openJob = (queue, id, job) => call('PUT', jobPath(queue, id), { bod
 export const stopJob = (queue, id) => call('DELETE', jobPath(queue, id));
 
 /** Runs, takes back, recovers or discards the message of a handle. */
-export const settle = (verb, handle, query, signal) => call('POST', inSpool(`/${verb}`), { query, headers: { 'Spooler-Handle': handle }, signal });
+export const settle = (verb, handle, signal) => call('POST', inSpool(`/${verb}`), { headers: { 'Spooler-Handle': handle }, signal });
 
 /** How many keyed sends to this spool were answered with an earlier message, by whichever node. */
 export async function dedupHits(signal) {

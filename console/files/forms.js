@@ -53,6 +53,9 @@ const withUnits = sizes => ({
 export const duration = withUnits({ d: 86400, h: 3600, m: 60, s: 1 });
 export const size = withUnits({ TiB: 2 ** 40, GiB: 2 ** 30, MiB: 2 ** 20, KiB: 2 ** 10, B: 1 });
 
+/** A duration, where 0 is written as none. */
+export const durationOrNone = { pattern: `none|${duration.pattern}`, read: duration.read, write: n => n ? duration.write(n) : 'none' };
+
 /** A number that bounds something, where 0 is no bound and is left empty. */
 export const bound = kind => ({ pattern: kind.pattern, empty: 'no limit', read: text => text ? kind.read(text) : 0, write: n => n ? kind.write(n) : '' });
 

@@ -18,7 +18,7 @@ async function askToCancel(queue, group) {
       // The newest goes first, because discarding a group's first message makes the next one deliverable.
       for (; left.length; left.pop()) {
         try {
-          await settle('discard', left.at(-1).handle, {}, signal);
+          await settle('discard', left.at(-1).handle, signal);
           cancelled++;
         } catch (error) {
           if (error.status !== 410) throw error;

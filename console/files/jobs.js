@@ -3,7 +3,6 @@
 import { jobs, openJob, spool, stopJob } from './api.js';
 import { button, confirm, count, h, moment, plural, rows, set, waitFor } from './ui.js';
 import { checkbox, field, naming } from './forms.js';
-import { retentionChoice } from './message.js';
 import { reveal } from './payload.js';
 import { hasReason } from './reasons.js';
 import { selectAll, selectionPrefix, whyNotMoved } from './selection.js';
@@ -42,14 +41,13 @@ async function ask(queue, action, { state, tenant, reason }, counts) {
   const n = selection ? selection.size : state ? counts[state] : moves ? counts.total - counts.pending : counts.total;
   const to = action === 'move' && field('Target queue', { name: 'to', ...naming });
   const pace = moves && field('Messages per second', { name: 'perSecond', type: 'number', min: 1, max: 1_000_000, placeholder: 'no limit' }, 'Limit the rate to avoid overloading consumers.');
-  const retention = action === 'recover' && retentionChoice(counts.failedExpiresAt, n);
   const includeLater = action === 'run' && h('input', { type: 'checkbox', name: 'includeLater' });
   const later = includeLater && checkbox(includeLater, h('b', {}, 'Also run messages that were sent for later.'), ' Otherwise they keep their delays and delivery times.');
   const value = label => label && label.querySelector('input').value || undefined;
   const job = () => ({
     action: moves ? 'move' : action === 'run' ? 'recover' : action, state: state || undefined, tenant: tenant || undefined, to: value(to), toOrigin: action === 'redrive' || undefined,
     asOf: state || !selection ? counts.asOf : undefined, // A selection's IDs already exclude later arrivals.
-    perSecond: Number(value(pace)) || undefined, restartRetention: retention.restart?.(), includeLater: includeLater.checked || undefined,
+    perSecond: Number(value(pace)) || undefined, includeLater: includeLater.checked || undefined,
   });
   const runSelection = async (signal, report) => {
     const tally = done => `${past} ${count(done)} of ${plural(n, 'message')}.`;
@@ -61,7 +59,7 @@ async function ask(queue, action, { state, tenant, reason }, counts) {
   return confirm({
     title: `${verb} ${n === 1 ? '' : 'all '}${n === undefined ? `${which}s` : plural(n, which)} of ${tenant && `tenant ${tenant} in `}queue ${queue} in spool ${spool.get()}?`,
     text: `${reason && `Their failure reason contains “${reveal(reason)}”. `}${means} Messages that arrive from now on are not affected.${reason && ' Keep this page open until it is done.'}`,
-    field: moves ? h('div', { class: 'form' }, to, pace) : later || retention.element,
+    field: moves ? h('div', { class: 'form' }, to, pace) : later,
     verb, danger: action === 'discard',
     act: selection ? runSelection : () => openJob(queue, id, job()),
   });

@@ -1,8 +1,7 @@
 // A message in a list, and what can be done to it.
 
-import { linkTo, may, mayReadPayloads, pageOf, serverNow, settle, spool } from './api.js';
-import { button, confirm, count, h, moment, notice, plural, set, setNumber, stateNames, tableRow, until } from './ui.js';
-import { checkbox } from './forms.js';
+import { linkTo, may, mayReadPayloads, pageOf, settle, spool } from './api.js';
+import { button, confirm, count, h, moment, plural, set, setNumber, stateNames, tableRow, until } from './ui.js';
 import { preview, reveal, showPayload } from './payload.js';
 import { redriveAll } from './selection.js';
 
@@ -51,10 +50,12 @@ const originOf = ({ queue, id, retries = 0, failedAt, failedBy }) => [
   `Queue ${queue}`, id && `message ${id}`, failedAt && `failed ${moment(failedAt)}`, plural(retries, 'retry', 'retries'), causes[failedBy],
 ].filter(Boolean).join(' · ');
 
+const expiryOf = ({ expiresAt }) => until(expiresAt) || 'never';
+
 const detailsOf = (message, queue) => [
   ['State', stateOf(message, queue).filter(Boolean).join(': ')], ['Failure reason', reveal(message.reason ?? '')], ['Retries', count(retriesOf(message, queue))], ['Priority', message.priority],
   ['Origin', message.movedFrom && originOf(message.movedFrom)], ['Original reason', reveal(message.movedFrom?.reason ?? '')],
-  ['Sent', moment(message.createdAt)], ['Expires', until(message.expiresAt)],
+  ['Sent', moment(message.createdAt)], ['Expires', expiryOf(message)],
   ['First ID', message.firstId && h('a', { href: linkTo(`/messages?find=${message.firstId}`) }, message.firstId)],
 ];
 
@@ -104,27 +105,13 @@ export function messageRow(first, queue, refresh) {
     if (reason.textContent !== reasonOf(now)) reason.replaceChildren(...clampedReason(reasonOf(now)));
     setNumber(retries, retriesOf(now, queue));
     set(sent, moment(now.createdAt));
-    set(expires, until(now.expiresAt));
+    set(expires, expiryOf(now));
     expires.title = moment(now.expiresAt);
     if (looked || !now.handle || !mayReadPayloads()) return;
     looked = true;
     preview(payload, now.handle).then(found => group.replaceChildren(...labelOf(found ?? {}, queue)), () => { looked = false; });
   };
   return row;
-}
-
-const expiresSoonMs = 3600_000;
-
-/** The offer to restart the retention of n recovered messages. If the first of them expires soon, it warns and is preselected. */
-export function retentionChoice(expiresAt, n) {
-  const soon = new Date(expiresAt) - serverNow() < expiresSoonMs;
-  const input = h('input', { type: 'checkbox', name: 'restartRetention', checked: soon });
-  return {
-    element: h('div', {},
-      soon && notice('warn', `${n === 1 ? 'This message' : 'The first of these messages'} expires ${until(expiresAt)}.`, 'An expired message is deleted even while a consumer is processing it.'),
-      checkbox(input, h('b', {}, 'Restart retention.'), ' Otherwise a recovered message keeps its original expiry time. The restart also covers the later messages of its group.')),
-    restart: () => input.checked || undefined,
-  };
 }
 
 const byState = messages => Object.entries(Object.groupBy(messages, message => message.state)).map(([state, some]) => `${count(some.length)} ${stateNames[state].toLowerCase()}`).join(' and ');
@@ -138,13 +125,12 @@ const atOnce = 6; // as many connections as a browser opens
 function settleAll(verb, messages, queue) {
   const one = messages.length === 1;
   const left = new Set(messages);
-  const retention = verb === 'recover' && retentionChoice(Math.min(...messages.map(({ expiresAt }) => Date.parse(expiresAt))), messages.length);
   let moved = 0;
   const work = async signal => {
     for (const message of left) {
       left.delete(message); // no other worker takes it
       try {
-        await settle(verb, message.handle, { restartRetention: retention.restart?.() }, signal);
+        await settle(verb, message.handle, signal);
       } catch (error) {
         if (error.status !== 410 && error.status !== 409) {
           left.add(message);
@@ -165,7 +151,7 @@ function settleAll(verb, messages, queue) {
   return confirm({
     title: `${name}${verb === 'run-now' ? ':' : ''} ${one ? `${stateNames[messages[0].state].toLowerCase()} message ${messages[0].id}` : `${byState(messages)} messages`} of queue ${queue} in spool ${spool.get()}?`,
     text: means[verb][one ? 0 : 1],
-    field: retention.element, verb: name, danger: verb === 'discard',
+    verb: name, danger: verb === 'discard',
     act: async signal => {
       const ended = await Promise.allSettled(Array.from({ length: atOnce }, () => work(signal)));
       const failed = ended.find(({ reason }) => reason);

@@ -160,7 +160,7 @@ const describe = s => [
   s.leaseTimeoutSeconds ? `Lease timeout ${span(s.leaseTimeoutSeconds)}` : 'No lease timeout',
   s.unlimitedRetries ? 'Unlimited retries' : plural(s.maxRetries, 'retry', 'retries'),
   s.retryBackoff ? `Backoff ${span(s.retryBackoff.initialSeconds)} to ${span(s.retryBackoff.maxSeconds)}` : 'No backoff',
-  `Retention ${span(s.effectiveRetentionSeconds)}${s.deadLetterExpired ? ', then dead-lettered' : ''}`,
+  s.effectiveRetentionSeconds ? `Retention ${span(s.effectiveRetentionSeconds)}${s.deadLetterExpired ? ', then dead-lettered' : ''}` : 'Messages never expire',
   s.dedupWindowSeconds ? `Deduplication window ${span(s.dedupWindowSeconds)}` : 'No deduplication',
   s.tenantConcurrency && `At most ${count(s.tenantConcurrency)} in flight for each tenant`,
   s.coalesce && `Coalescing: ${s.coalesce}`,

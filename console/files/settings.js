@@ -2,26 +2,42 @@
 
 import { changeQueue, createQueue, deleteQueue, linkTo, pageOf, spool } from './api.js';
 import { confirm, h, plural, span } from './ui.js';
-import { backoff, bound, coalescing, deliveries, duration, field, flag, members, naming, optionalName, whole } from './forms.js';
+import { backoff, bound, coalescing, deliveries, duration, durationOrNone, field, flag, members, naming, optionalName, whole } from './forms.js';
 
 const settings = [
   ['dedupWindowSeconds', 'Deduplication window', duration, 'How long a deduplication key is remembered, such as 1h 30m. With 0, sends that have a key are rejected.'],
   ['leaseTimeoutSeconds', 'Lease timeout', duration, 'How long a received message is hidden from other consumers (the visibility timeout). With 0, leases never expire.'],
   ['maxRetries', 'Maximum retries', whole, 'How many times a message is retried before it fails.'],
   ['retryBackoff', 'Retry backoff', backoff, 'The first and the longest delay, such as 1s to 5m. It doubles with each retry.'],
-  ['unlimitedRetries', 'Unlimited retries.', flag, 'Ignore the maximum, and retry until the message expires.'],
+  ['unlimitedRetries', 'Unlimited retries.', flag, 'Ignore the maximum number of retries.'],
   ['deadLetterQueue', 'Dead-letter queue', optionalName, 'An existing queue that failed messages move to, including those that have already failed.'],
-  ['deadLetterExpired', 'Dead-letter expired messages.', flag, 'Move them to the dead-letter queue instead of deleting them.'],
-  ['retentionSeconds', 'Retention', duration, 'How long a message is kept after it first becomes visible.'],
+  ['deadLetterExpired', 'Dead-letter expired messages.', flag, 'If there is a dead-letter queue, move them there instead of deleting them.'],
+  ['retentionSeconds', 'Retention', durationOrNone, 'How long a message is kept after it first becomes visible. With none, it stays until someone settles it.'],
   ['recvRateLimit', 'Receive rate limit', deliveries, 'For example, 100/s or 100/s burst 500.'],
   ['tenantConcurrency', 'Tenant concurrency', bound(whole), 'How many messages of each tenant can be in flight. Messages without a tenant count as one tenant.'],
   ['coalesce', 'Coalescing', coalescing, 'A new message replaces the waiting one of its group. With throttle it keeps the earlier time, and with debounce its own delay. It needs a dead-letter queue, and cannot be changed later.'],
 ];
 const changeable = settings.filter(([name]) => name !== 'coalesce');
 
+/** Like members. The box for expired messages starts ticked in a queue that has no dead-letter queue yet, and is sent along with one. */
+function settingFields(list, now) {
+  const { fields, given } = members(list, now);
+  const expired = fields[list.findIndex(([name]) => name === 'deadLetterExpired')].querySelector('input');
+  if (!now?.deadLetterQueue) expired.defaultChecked = true;
+  return {
+    fields,
+    given() {
+      const change = given();
+      if (change.deadLetterQueue) change.deadLetterExpired = expired.checked;
+      if (change.deadLetterQueue === null) delete change.deadLetterExpired;
+      return change;
+    },
+  };
+}
+
 export function askForQueue() {
   const name = field('Name', { name: 'queue', ...naming });
-  const { fields, given } = members(settings);
+  const { fields, given } = settingFields(settings);
   return confirm({
     title: `New queue in spool ${spool.get()}`, text: 'Empty fields use the default.', field: h('div', { class: 'form columns' }, name, fields), verb: 'Create',
     act: async () => {
@@ -34,7 +50,7 @@ export function askForQueue() {
 
 /** Changes the queue that is shown, and none that was made since by its name. */
 export function askToChange({ name, uid, settings: now }) {
-  const { fields, given } = members(changeable, now);
+  const { fields, given } = settingFields(changeable, now);
   const agree = h('input', { type: 'checkbox', name: 'forget' });
   const warning = h('label', { class: 'check notice warn', hidden: true }, agree,
     h('span', {}, `Forget all deduplication keys of ${name}. Changing the window does this, so a repeat of an earlier send will be stored as a new message.`));
@@ -55,10 +71,11 @@ export function askToChange({ name, uid, settings: now }) {
 /** Pauses the queue that is shown, or resumes it where that is paused. */
 export function askToPauseOrResume({ name, uid, stats, settings: { paused, effectiveRetentionSeconds } }) {
   const verb = paused ? 'Resume' : 'Pause';
+  const expiry = effectiveRetentionSeconds ? ` Messages still expire after ${span(effectiveRetentionSeconds)}.` : '';
   return confirm({
     title: `${verb} queue ${name} in spool ${spool.get()}?`, verb,
     text: paused ? `Deliveries resume immediately. The queue has ${plural(stats.visible, 'visible message')}.`
-      : `Consumers wait as if the queue were empty, and can settle the messages they hold. Sends are still accepted. Messages still expire after ${span(effectiveRetentionSeconds)}.`,
+      : `Consumers wait as if the queue were empty, and can settle the messages they hold. Sends are still accepted.${expiry}`,
     act: () => changeQueue(name, uid, { paused: !paused }),
   });
 }

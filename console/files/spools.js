@@ -18,7 +18,7 @@ export const caps = [
 
 const limits = [
   ...caps.map(({ name, most }) => [most, `Maximum ${name.toLowerCase()}`, bound(most === 'maxDataBytes' ? size : whole), most === 'maxDataBytes' && 'For example, 10 GiB.']),
-  ['maxRetentionSeconds', 'Maximum retention', bound(duration), 'For example, 7d. It overrides any longer retention of a queue.'],
+  ['maxRetentionSeconds', 'Maximum retention', bound(duration), 'For example, 7d. It also applies to queues that have a longer retention, or none.'],
 ];
 
 function askForSpool() {
@@ -33,7 +33,7 @@ function askForSpool() {
 function askToChange(now) {
   const { fields, given } = members(limits, now);
   return confirm({
-    title: `Quotas of spool ${now.name}`, text: 'Requests that exceed a quota are rejected. Lowering a size quota deletes nothing, but lowering the maximum retention immediately deletes older messages.',
+    title: `Quotas of spool ${now.name}`, text: 'Requests that exceed a quota are rejected. Lowering a size quota deletes nothing, but setting or lowering the maximum retention immediately deletes older messages.',
     field: h('div', { class: 'form' }, fields), verb: 'Save',
     act: async () => {
       const change = given();
@@ -44,7 +44,7 @@ function askToChange(now) {
 
 const askToSuspend = ({ name, suspended }) => confirm({
   title: `${suspended ? 'Resume' : 'Suspend'} spool ${name}?`,
-  text: suspended ? 'Its queues accept and deliver messages again.' : 'All requests for its queues and messages are rejected until you resume it. Its messages are kept, but they still expire.',
+  text: suspended ? 'Its queues accept and deliver messages again.' : 'All requests for its queues and messages are rejected until you resume it. Its messages are kept, but any retention keeps running.',
   verb: suspended ? 'Resume' : 'Suspend', danger: !suspended,
   act: () => changeSpool(name, { suspended: !suspended }),
 });

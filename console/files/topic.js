@@ -41,7 +41,7 @@ function subscriptionRow(topicName, { queue }, refresh) {
 
 const describe = ({ dedupWindowSeconds, requireMatch }) => [
   dedupWindowSeconds ? `Deduplication window ${span(dedupWindowSeconds)}` : 'No deduplication',
-  `${requireMatch ? 'Rejects' : 'Drops'} a publish that reaches no queue`,
+  `${requireMatch ? 'Rejects' : 'Drops'} a publish that matches no subscription`,
 ].join(' · ');
 
 const overviewOf = stats => facts([

@@ -34,7 +34,7 @@ function askForTopic() {
   const name = field('Name', { name: 'topic', ...naming });
   const { fields, given } = members([
     ['dedupWindowSeconds', 'Deduplication window', duration, 'How long a deduplication key is remembered, such as 1h 30m.'],
-    ['requireMatch', 'Require a match.', flag, 'Reject a publish that would reach no queue, instead of dropping it.'],
+    ['requireMatch', 'Require a match.', flag, 'Reject a publish that matches none of the subscriptions, instead of dropping it.'],
   ]);
   return confirm({
     title: `New topic in spool ${spool.get()}`, text: 'A queue gets only the messages that are published after it subscribes.', field: h('div', { class: 'form' }, name, fields), verb: 'Create',

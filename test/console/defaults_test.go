@@ -32,6 +32,7 @@ func TestActionsOnDefaultQueues(t *testing.T) {
 		{"recover", recoverFailed}, {"run", runDelayed}, {"discard", discardAndPurge}, {"cancel", cancelGroup},
 		{"move", moveAndRedrive}, {"inspect", actInTheInspector}, {"matches", actOnMatches},
 		{"stop", stopJob}, {"drain", drainQueue}, {"delete", deleteQueue},
+		{"retention", changeRetention}, {"expired", chooseExpiredDeadLetters},
 	} {
 		t.Run(action.name, func(t *testing.T) {
 			action.try(newDefaultQueue(&browser{t: t, ctx: b.ctx, console: b.console}, c, action.name))
@@ -164,6 +165,63 @@ func changeSettings(q *defaultQueue) {
 	q.agree()
 	if got := q.stored().Settings; got != want {
 		q.t.Errorf("the settings are %+v, want %+v", got, want)
+	}
+}
+
+func changeRetention(q *defaultQueue) {
+	q.add(1, client.Message{})
+	q.visit("")
+	q.see("Messages never expire")
+	q.shows("tbody tr", `never`)
+	q.press("Pause")
+	q.shows("dialog", `Sends are still accepted\.\s+Pause\s+Cancel`)
+	q.agree()
+
+	for _, step := range []struct{ was, typed, summary, expiry string }{
+		{"none", "2h", "Retention 2h", `in [12]h`},
+		{"2h", "none", "Messages never expire", `never`},
+	} {
+		q.press("Settings")
+		q.await("the retention "+step.was, `document.querySelector('[name=retentionSeconds]')?.value === '`+step.was+`'`)
+		q.replace("retentionSeconds", step.typed)
+		q.agree()
+		q.see(step.summary)
+		q.shows("tbody tr", step.expiry)
+	}
+}
+
+// A queue's first dead-letter queue gets the expired messages unless the user unticks that, in both forms.
+func chooseExpiredDeadLetters(q *defaultQueue) {
+	save := func(queue *defaultQueue, untick bool) {
+		q.write("deadLetterQueue", q.name)
+		if untick {
+			q.click("[name=deadLetterExpired]")
+		}
+		q.agree()
+		if s := queue.stored().Settings; s.DeadLetterQueue != q.name || s.DeadLetterExpired == untick || s.RetentionSeconds != 0 {
+			q.t.Errorf("%s has the settings %+v", queue.name, s)
+		}
+	}
+	for name, untick := range map[string]bool{"ticked": false, "unticked": true} {
+		created := &defaultQueue{browser: q.browser, c: q.c, name: "new-" + name}
+		q.open("#/queues", "New queue")
+		q.press("New queue")
+		q.write("queue", created.name)
+		save(created, untick)
+
+		changed := newDefaultQueue(q.browser, q.c, "old-"+name)
+		changed.visit("")
+		q.press("Settings")
+		save(changed, untick)
+
+		changed.visit("")
+		q.see(q.name + " (0)")
+		q.press("Settings")
+		q.replace("deadLetterQueue", created.name)
+		q.agree()
+		if s := changed.stored().Settings; s.DeadLetterQueue != created.name || s.DeadLetterExpired == untick {
+			q.t.Errorf("with another dead-letter queue, %s has the settings %+v", changed.name, s)
+		}
 	}
 }
 

@@ -87,7 +87,6 @@ func blockedGroup(t *testing.T, b *browser, c *client.Client) {
 	b.screenshot("inspect-failed")
 	b.click(`//dialog//button[. = "Recover…"]`)
 	b.see("Recover failed message " + d.ID)
-	b.await("no warning about a distant expiry", `!document.querySelector('dialog .notice') && !document.querySelector('[name=restartRetention]').checked`)
 	b.click("dialog button.main")
 	if got := <-received; got == nil || got.ID != d.ID {
 		t.Errorf("the waiting consumer got %+v instead of the recovered message", got)
@@ -135,8 +134,8 @@ func deadLetters(t *testing.T, b *browser, c *client.Client) {
 	b.await("no dead-letter queue", `!document.querySelector('main').innerText.includes('bills-dead does not')`)
 }
 
-// expiringRecovery uses the console's Recover buttons on failed messages that expire soon. The console
-// must warn first, and must restart the messages' retention unless the user declines.
+// expiringRecovery uses the console's Recover buttons on failed messages that expire soon. Each must
+// restart the retention.
 func expiringRecovery(t *testing.T, b *browser, c *client.Client) {
 	_, err := c.CreateQueue(t.Context(), "emails", client.Settings{RetentionSeconds: new(1800)})
 	must(t, err)
@@ -153,21 +152,18 @@ func expiringRecovery(t *testing.T, b *browser, c *client.Client) {
 	before := list("failed")
 
 	b.open("#/queues/emails?state=failed", "mailbox full")
+	b.shows("tbody tr", `in (30m|2\dm)`)
 	b.pressIn(before[0].ID, "Recover")
-	b.see("This message expires in 2")
-	b.screenshot("recover-expiring")
-	b.click("[name=restartRetention]")
 	b.click("dialog button.main")
 	b.count("Failed", "2")
 	b.pressIn(before[1].ID, "Recover")
 	b.click("dialog button.main")
 	b.count("Failed", "1")
 	b.press("Recover all")
-	b.see("This message expires in 2")
 	b.click("dialog button.main")
 	await.Until(t, "all messages are recovered", func() bool { return len(list("visible")) == 3 })
 	for i, m := range list("visible") {
-		if restarted := m.ExpiresAt.After(before[i].ExpiresAt); restarted != (i > 0) {
+		if !m.ExpiresAt.After(before[i].ExpiresAt) {
 			t.Errorf("message %s expires at %v, and before its recovery at %v", m.ID, m.ExpiresAt, before[i].ExpiresAt)
 		}
 	}

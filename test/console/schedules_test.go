@@ -15,6 +15,9 @@ func TestSchedules(t *testing.T) {
 	node, _, c := startNode(t)
 	_, err := c.CreateTopic(t.Context(), "reports", client.TopicSettings{})
 	must(t, err)
+	fill(t, c, "sales", 0)
+	_, err = c.Subscribe(t.Context(), "reports", "sales", client.SubscribeOptions{})
+	must(t, err)
 	for name, settings := range map[string]client.ScheduleSettings{
 		"nightly": {Cron: "30 2 * * *", TimeZone: "Europe/Berlin", Topic: "reports", Priority: 4, Payload: []byte("<b>sales</b>"), Attributes: map[string]string{"region": "süd"}},
 		"poll":    {EverySeconds: 1, Queue: "feeds"},
@@ -36,9 +39,6 @@ func TestSchedules(t *testing.T) {
 	must(t, err)
 	b.shows("tbody tr", `poll\s+Active[^]*(just now|ago)`)
 
-	fill(t, c, "sales", 0)
-	_, err = c.Subscribe(t.Context(), "reports", "sales", client.SubscribeOptions{})
-	must(t, err)
 	b.pressIn("nightly", "Payload")
 	b.shows("dialog", `<b>sales</b>[^]*region = süd`)
 	b.press("Close")

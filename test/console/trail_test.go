@@ -48,6 +48,8 @@ func timelines(t *testing.T, b *browser, c *client.Client) {
 
 	_, err = c.CreateTopic(t.Context(), "paid", client.TopicSettings{})
 	must(t, err)
+	_, err = c.Subscribe(t.Context(), "paid", "orders", client.SubscribeOptions{Filter: []byte(`{"type": ["refund"]}`)})
+	must(t, err)
 	_, err = c.Publish(t.Context(), "paid", client.Message{Key: "payment-7"})
 	must(t, err)
 	b.open("#/messages?find=payment-7", "No copy is stored")

@@ -298,7 +298,7 @@ groups:
         annotations:
           runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/guides/retries-and-dead-letters.md#recover-failed-messages
           summary: "{{ $value | humanize }} messages have failed in spool {{ $labels.spool }} of {{ $labels.job }}"
-          description: "They stay until they are recovered, are discarded or expire. The console shows their queues and failure reasons."
+          description: "They stay until they are recovered or discarded, unless their queue has a retention. The console shows their queues and failure reasons."
 
       - alert: SpoolraftMessagesDeadLettered
         expr: max by (job, spool) (spoolraft_spool_dead_letters) > 0
@@ -307,7 +307,7 @@ groups:
         annotations:
           runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/guides/retries-and-dead-letters.md#redrive
           summary: "{{ $value | humanize }} messages are in the dead-letter queues of spool {{ $labels.spool }} of {{ $labels.job }}"
-          description: "Read their failure reasons in the console, fix the cause, and redrive or discard them before they expire."
+          description: "Read their failure reasons in the console, fix the cause, and redrive or discard them."
 
       - alert: SpoolraftDeadLetterQueueUnavailable
         expr: max by (job, spool) (spoolraft_spool_stuck_dead_letters) > 0
@@ -335,7 +335,7 @@ groups:
         annotations:
           runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#queue-alerts
           summary: "A message in spool {{ $labels.spool }} of {{ $labels.job }} has been blocked in its ordered group for {{ $value | humanizeDuration }}"
-          description: "An earlier message keeps failing, is delayed or is slow, and the messages behind it keep aging. `spoolraft_queue_blocked_seconds` names the queue."
+          description: "An earlier message keeps failing, is delayed or is slow, and the messages behind it wait. `spoolraft_queue_blocked_seconds` names the queue."
 
       - alert: SpoolraftMessagesExpired
         # The metric falls when a queue is deleted, which increase() would mistake for a reset.
@@ -347,7 +347,7 @@ groups:
         annotations:
           runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/guides/retries-and-dead-letters.md#expired-messages
           summary: "{{ $value | humanize }} messages in spool {{ $labels.spool }} of {{ $labels.job }} expired in the last hour, with the outcome {{ $labels.outcome }}"
-          description: "Their retention ended before a consumer acked them. `spoolraft_queue_expired_total` names the queues. The setting `deadLetterExpired` keeps such messages."
+          description: "Their retention ended before a consumer acked them. `spoolraft_queue_expired_total` names the queues. To keep such messages, remove the retention, or add a dead-letter queue with `deadLetterExpired`."
 
       - alert: SpoolraftBacklogOld
         expr: max by (job, spool) (spoolraft_spool_waiting_seconds) > 3600
@@ -383,7 +383,7 @@ groups:
         annotations:
           runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/guides/topics.md#when-a-subscriber-falls-behind
           summary: "The subscribed queue {{ $labels.queue }} uses {{ $value | humanizePercentage }} of the {{ $labels.cap }} quota of spool {{ $labels.spool }} of {{ $labels.job }}"
-          description: "Once the spool is full, it rejects all publishes and sends. Consume this queue's backlog, shorten its retention, unsubscribe it or raise the quota."
+          description: "Once the spool is full, it rejects all publishes and sends. Consume this queue's backlog, give it a short retention, unsubscribe it or raise the quota."
 
       - alert: SpoolraftSubscriberFillsNode
         # A node is full at 70% of its memory budget.
@@ -397,7 +397,7 @@ groups:
         annotations:
           runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/guides/topics.md#when-a-subscriber-falls-behind
           summary: "The subscribed queue {{ $labels.queue }} in spool {{ $labels.spool }} of {{ $labels.job }} uses {{ $value | humanizePercentage }} of the {{ $labels.resource }} of a nearly full node"
-          description: "A full cluster rejects all publishes and sends. Consume this queue's backlog, shorten its retention, unsubscribe it or give the nodes more capacity."
+          description: "A full cluster rejects all publishes and sends. Consume this queue's backlog, give it a short retention, unsubscribe it or give the nodes more capacity."
 
       - alert: SpoolraftSubscriptionSkipped
         # The counter falls while a restarted node replays its log, which increase() would mistake for a reset.

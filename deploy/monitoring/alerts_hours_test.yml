@@ -3,18 +3,20 @@
 rule_files: [alerts.yml]
 evaluation_interval: 1m
 tests:
-  - name: a group is stalled after an hour or a quarter of the retention
+  - name: a group is stalled after an hour, or after a quarter of the retention if there is one
     interval: 1m
     input_series:
       - {series: 'spoolraft_spool_blocked_seconds{job="spoolraft", instance="a", spool="long"}', values: 0+60x70}
       - {series: 'spoolraft_spool_blocked_retention_ratio{job="spoolraft", instance="a", spool="long"}', values: 0+0.0002x70}
       - {series: 'spoolraft_spool_blocked_seconds{job="spoolraft", instance="a", spool="short"}', values: 0+60x9 0x60}
       - {series: 'spoolraft_spool_blocked_retention_ratio{job="spoolraft", instance="a", spool="short"}', values: 0+0.1x9 0x60}
+      - {series: 'spoolraft_spool_blocked_seconds{job="spoolraft", instance="a", spool="none"}', values: 0+60x70}
+      - {series: 'spoolraft_spool_blocked_retention_ratio{job="spoolraft", instance="a", spool="none"}', values: 0x70}
     promql_expr_test:
       - {expr: count by (spool) (ALERTS), eval_time: 2m}
       - {expr: count by (spool) (ALERTS), eval_time: 3m, exp_samples: [{labels: '{spool="short"}', value: 1}]}
       - {expr: count by (spool) (ALERTS), eval_time: 59m}
-      - {expr: count by (spool) (ALERTS), eval_time: 62m, exp_samples: [{labels: '{spool="long"}', value: 1}]}
+      - {expr: count by (spool) (ALERTS), eval_time: 62m, exp_samples: [{labels: '{spool="long"}', value: 1}, {labels: '{spool="none"}', value: 1}]}
 
   - name: expiries alert for an hour, also after an outage, but a deleted queue or a restart does not
     interval: 1m

@@ -117,7 +117,7 @@ tests:
             exp_annotations:
               runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/guides/retries-and-dead-letters.md#redrive
               summary: 1 messages are in the dead-letter queues of spool default of spoolraft
-              description: Read their failure reasons in the console, fix the cause, and redrive or discard them before they expire.
+              description: Read their failure reasons in the console, fix the cause, and redrive or discard them.
       - {eval_time: 4m, alertname: SpoolraftMessagesDeadLettered}
 
   - name: a waiting Kafka partition alerts, unless the outage is short
@@ -158,7 +158,7 @@ tests:
             exp_annotations:
               runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/guides/topics.md#when-a-subscriber-falls-behind
               summary: The subscribed queue audit uses 75% of the messages quota of spool default of spoolraft
-              description: Once the spool is full, it rejects all publishes and sends. Consume this queue's backlog, shorten its retention, unsubscribe it or raise the quota.
+              description: Once the spool is full, it rejects all publishes and sends. Consume this queue's backlog, give it a short retention, unsubscribe it or raise the quota.
 
   - name: a full node's alert names its clients only if they take much of its memory
     interval: 1m

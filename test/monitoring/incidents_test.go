@@ -100,7 +100,7 @@ func TestEveryAlertFires(t *testing.T) {
 		{"spoolraft-files", parts.StartClusterOf(t, binary, 2), mixUpKeyFiles, []string{"SpoolraftFileRejected", "SpoolraftFilesDiffer"}},
 		{"spoolraft-queue-files", parts.StartClusterOf(t, binary, 1), refuseQueueFile, []string{"SpoolraftQueueFileRefused"}},
 		{"spoolraft-backups", parts.StartClusterOf(t, binary, 1), stopBackingUp, []string{"SpoolraftBackupOld"}},
-		{"spoolraft-topics", parts.StartClusterOf(t, binary, 1, "--queues", fullTopic(t)), neglectSubscribers,
+		{"spoolraft-topics", parts.StartClusterOf(t, binary, 1), neglectSubscribers,
 			[]string{"SpoolraftSubscriberFillsSpool", "SpoolraftSubscriptionSkipped", "SpoolraftSubscriptionDeadLettered", "SpoolraftPublishesUnrouted",
 				"SpoolraftSubscriptionEvicted"}},
 		{"spoolraft-subscriber", parts.StartClusterOf(t, binary, 1), fillDiskWithCopies, []string{"SpoolraftSubscriberFillsNode"}},
@@ -387,7 +387,7 @@ func neglectQueues(t *testing.T, nodes []*parts.Node, s server) {
 	d, err := c.Receive(t.Context(), "orders", 0)
 	must(t, err)
 	must(t, c.Nack(t.Context(), d.Lease))
-	for queue, retention := range map[string]int{"stalled": 86_400, "expiring": 60} {
+	for queue, retention := range map[string]int{"stalled": 0, "expiring": 60} {
 		_, err = c.CreateQueue(t.Context(), queue, client.Settings{RetentionSeconds: &retention, LeaseTimeoutSeconds: new(0)})
 		must(t, err)
 		for range 2 {

@@ -17,9 +17,8 @@ var scheduleAndBackupMishaps = []mishap{
 		s.node.AwaitReady(s.t)
 	}},
 	{"unrouted-ticks", "SpoolraftPublishesUnrouted", `spool="unrouted-ticks", topic="events"`, func(s scene) {
-		_, err := s.client.CreateTopic(s.t.Context(), "events", client.TopicSettings{})
-		must(s.t, err)
-		_, err = s.client.PutSchedule(s.t.Context(), s.name, client.ScheduleSettings{EverySeconds: 1, Topic: "events"})
+		createPickyTopic(s.t, s.client, "events", "orders")
+		_, err := s.client.PutSchedule(s.t.Context(), s.name, client.ScheduleSettings{EverySeconds: 1, Topic: "events"})
 		must(s.t, err)
 	}},
 	{"no-backup", "SpoolraftBackupOld", "", func(scene) {}},
@@ -55,8 +54,8 @@ var requestMishaps = []mishap{
 	rejection("producer-key", "send", "unauthenticated", func(s scene) { s.keepPosting(s.inSpool("/queues/orders/send"), "", noKey) }),
 	rejection("consumer-key", "receive", "unauthenticated", func(s scene) { s.keepPosting(s.inSpool("/queues/orders/recv"), "", noKey) }),
 	rejection("missing-topic", "publish", "topic_not_found", func(s scene) { s.keepPosting(s.inSpool("/topics/gone/publish"), "") }),
-	rejection("required-match", "publish", "no_subscription", func(s scene) {
-		_, err := s.client.CreateTopic(s.t.Context(), "events", client.TopicSettings{RequireMatch: new(true)})
+	rejection("no-subscription", "publish", "no_subscription", func(s scene) {
+		_, err := s.client.CreateTopic(s.t.Context(), "events", client.TopicSettings{})
 		must(s.t, err)
 		s.keepPosting(s.inSpool("/topics/events/publish"), "")
 	}),

@@ -61,7 +61,7 @@ func TestMetricsReference(t *testing.T) {
 	t.Parallel()
 	sqsKeys := filepath.Join(t.TempDir(), "sqs.keys")
 	must(t, os.WriteFile(sqsKeys, []byte(base64.StdEncoding.EncodeToString([]byte(strings.Repeat("k1", 16)))), 0o600))
-	nodes := parts.StartCluster(t, 1, "--tls", expiringCertificate(t), "--https", parts.FreeAddress(t), "--sqs", parts.FreeAddress(t), "--sqs-keys", sqsKeys, "--queues", fullTopic(t))
+	nodes := parts.StartCluster(t, 1, "--tls", expiringCertificate(t), "--https", parts.FreeAddress(t), "--sqs", parts.FreeAddress(t), "--sqs-keys", sqsKeys)
 	testtool.Need(t, testtool.Mount)
 	stalled, filled, unlinked := parts.StartCluster(t, 3), parts.StartCluster(t, 1), parts.StartCluster(t, 2)
 	damaged := parts.StartCluster(t, 1)

@@ -13,15 +13,13 @@ import (
 
 // neglectSubscribers creates a topic in a new spool, with two subscribed queues. It deletes one queue, and
 // never consumes from the other. It then publishes until the remaining queue has nearly filled the spool.
-// Finally, it subscribes a queue to the [fullTopic].
+// Finally, it makes a full topic evict a subscription.
 func neglectSubscribers(t *testing.T, nodes []*parts.Node, s server) {
 	c, err := client.New(client.Config{Nodes: parts.URLs(nodes), Key: "dev", Spool: "events"})
 	must(t, err)
 	_, err = c.CreateSpool(t.Context(), "events", client.SpoolSettings{MaxMessages: new(int64(10))})
 	must(t, err)
 	_, err = c.CreateTopic(t.Context(), "orders", client.TopicSettings{})
-	must(t, err)
-	_, err = c.Publish(t.Context(), "orders", client.Message{Payload: []byte("for nobody")})
 	must(t, err)
 	for _, queue := range []string{"slow", "deleted"} {
 		_, err = c.CreateQueue(t.Context(), queue, client.Settings{})
@@ -32,6 +30,9 @@ func neglectSubscribers(t *testing.T, nodes []*parts.Node, s server) {
 	deleted, err := c.Queue(t.Context(), "deleted")
 	must(t, err)
 	must(t, c.DeleteQueue(t.Context(), deleted.Name, deleted.UID))
+	createPickyTopic(t, c, "refunds", "slow")
+	_, err = c.Publish(t.Context(), "refunds", client.Message{Payload: []byte("for nobody")})
+	must(t, err)
 	for i := range 8 {
 		if i == 7 { // The last publish stores two copies.
 			_, err = c.Subscribe(t.Context(), "orders", "deleted", client.SubscribeOptions{DeadLetterQueue: "slow"})
@@ -43,21 +44,28 @@ func neglectSubscribers(t *testing.T, nodes []*parts.Node, s server) {
 	s.awaitData(t, "an alert names the slow subscriber", `ALERTS{alertname="SpoolraftSubscriberFillsSpool", spool="events", queue="slow"}`)
 	s.awaitData(t, "an alert names the deleted queue", `ALERTS{alertname="SpoolraftSubscriptionSkipped", topic="orders", queue="deleted"}`)
 
-	c = clientOf(t, nodes...)
-	_, err = c.CreateQueue(t.Context(), "newcomer", client.Settings{})
+	evictSubscription(t, clientOf(t, nodes...))
+}
+
+// createPickyTopic creates a topic whose only subscription matches no message without attributes.
+func createPickyTopic(t *testing.T, c *client.Client, topic, queue string) {
+	_, err := c.CreateTopic(t.Context(), topic, client.TopicSettings{})
 	must(t, err)
-	_, err = c.Subscribe(t.Context(), "full", "newcomer", client.SubscribeOptions{})
+	_, err = c.Subscribe(t.Context(), topic, queue, client.SubscribeOptions{Filter: []byte(`{"type": ["refund"]}`)})
 	must(t, err)
 }
 
-// fullTopic returns a directory that declares the topic "full", with 100 subscriptions of missing queues.
-func fullTopic(t *testing.T) string {
-	dir, text := t.TempDir(), []byte("subscriptions:\n")
-	for i := range 100 {
-		text = fmt.Appendf(text, "  gone-%d:\n", i)
+// evictSubscription fills a topic with subscriptions of deleted queues, and then subscribes one more queue.
+func evictSubscription(t *testing.T, c *client.Client) {
+	_, err := c.CreateTopic(t.Context(), "full", client.TopicSettings{})
+	must(t, err)
+	for i := range 101 {
+		q, err := c.CreateQueue(t.Context(), fmt.Sprint("gone-", i), client.Settings{})
+		must(t, err)
+		_, err = c.Subscribe(t.Context(), "full", q.Name, client.SubscribeOptions{})
+		must(t, err)
+		must(t, c.DeleteQueue(t.Context(), q.Name, q.UID))
 	}
-	must(t, os.WriteFile(filepath.Join(dir, "full.topic.yaml"), text, 0o600))
-	return dir
 }
 
 // refuseQueueFile restarts a node with a file that exceeds the spool's quota.

@@ -6,8 +6,10 @@ export interface QueueSettings {
   unlimitedRetries?: boolean;
   retryBackoff?: { initialSeconds: number; maxSeconds: number } | null;
   deadLetterQueue?: string | null;
+  /** It becomes true when the queue gains a dead-letter queue, unless the same call sets it. */
   deadLetterExpired?: boolean;
   dedupWindowSeconds?: number;
+  /** With 0, the default, messages never expire. */
   retentionSeconds?: number;
   recvRateLimit?: { intervalMicros: number; burst: number } | null;
   tenantConcurrency?: number;
@@ -67,6 +69,8 @@ export interface MessageInfo extends Open {
   /** The token for `inspect`, `cancel` and `runNow`, if the call asked for `handles`. */
   handle?: string;
   visibleAt?: string;
+  /** It is absent if the message never expires. */
+  expiresAt?: string;
   leaseExpiresAt?: string;
   failedBy?: string;
   reason?: string;
@@ -108,6 +112,7 @@ export interface Trail {
 
 export interface TopicSettings {
   dedupWindowSeconds?: number;
+  /** Rejects a publish that matches no subscription. A topic without any subscription rejects it anyway. */
   requireMatch?: boolean;
 }
 

@@ -135,9 +135,21 @@ test("queues and tenants", async (t) => {
   await assert.rejects(client.deleteQueue("q"), { status: 404, details: { queue: "q" } });
 });
 
+test("messages expire only in a queue with a retention", async (t) => {
+  const { client } = await withQueue(t);
+  await client.send("q", "a");
+  const expiry = async () => (await client.listMessages("q"))[0].expiresAt;
+  assert.equal(await expiry(), undefined);
+  await client.updateQueue("q", { retentionSeconds: 3600 });
+  assert(Date.parse(await expiry()) > Date.now());
+  await client.updateQueue("q", { retentionSeconds: 0 });
+  assert.equal(await expiry(), undefined);
+});
+
 test("topics", async (t) => {
   const { client } = await withQueue(t);
   await client.createTopic("shop:events");
+  await assert.rejects(client.publish("shop:events", { id: 10 }), { kind: "no_subscription" });
   for (const filter of [{ id: [10] }, '{"id": [10]}']) {
     await client.subscribe("shop:events", "q", { filter, filterOn: "payload" });
     await client.publishBatch("shop:events", [{ payload: { id: 11 } }, { payload: { id: 10 } }]);
@@ -147,6 +159,7 @@ test("topics", async (t) => {
     await client.unsubscribe("shop:events", "q");
   }
   await assert.rejects(client.subscribe("shop:events", "q", { filter: { id: [2 ** 60] } }), /as JSON text/);
+  await client.subscribe("shop:events", "q", { filter: { type: ["paid"] } });
   await client.updateTopic("shop:events", { requireMatch: true });
   assert.equal((await client.getTopic("shop:events")).settings.requireMatch, true);
   await assert.rejects(client.publish("shop:events", { id: 10 }), { kind: "no_subscription" });

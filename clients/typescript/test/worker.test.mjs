@@ -126,7 +126,7 @@ describe("a worker", { concurrency: true }, () => {
   });
 
   test("aborts the signal at the timeout, and applies the backoff function", async (t) => {
-    const spool = await withQueue(t, { retentionSeconds: 8 * 24 * 3600 });
+    const spool = await withQueue(t);
     await spool.client.send("q", "a");
     const handler = ({ signal }) => once(signal, "abort").then(() => signal.throwIfAborted());
     const [error] = await work(spool, handler, { timeoutMs: 1, backoff: () => Infinity }, ({ delayed }) => delayed);

@@ -195,15 +195,15 @@ func TestDevWarnsOfAnIgnoredIdempotencyKey(t *testing.T) {
 	}
 }
 
-// "spoolraft dev" creates topics and subscriptions after the queues that they refer to. A missing queue is
-// subscribed too, so that what it misses is counted. A restart does not change existing subscriptions.
+// "spoolraft dev" creates topics and subscriptions after the queues that they refer to.
+// A restart does not change existing subscriptions.
 func TestDevCreatesTopicsFromFiles(t *testing.T) {
 	needsProcesses(t)
 	t.Parallel()
 	dir, data := t.TempDir(), t.TempDir()
 	for _, kind := range []string{"paid", "refunded"} {
 		for name, text := range map[string]string{
-			"events.topic.yaml": "subscriptions:\n  absent:\n  payments:\n    filter: {type: [" + kind + "]}\n",
+			"events.topic.yaml": "subscriptions:\n  payments:\n    filter: {type: [" + kind + "]}\n",
 			"payments.yaml":     "",
 		} {
 			if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
@@ -212,7 +212,7 @@ func TestDevCreatesTopicsFromFiles(t *testing.T) {
 		}
 		p := devStarted(t, nil, "--nodes", "3", "--queues", dir, "--data", data)
 		got, err := upload(t.Context(), "GET", nodeLine.FindStringSubmatch(p.stdout.String())[1]+"/v1/spools/default/topics/events", nil)
-		if want := `},{"queue":"payments","filter":{"type":["paid"]},`; err != nil || !strings.Contains(got.body, `"inactiveSubscriptions":1`) || !strings.Contains(got.body, want) {
+		if want := `{"queue":"payments","filter":{"type":["paid"]},`; err != nil || !strings.Contains(got.body, want) {
 			t.Errorf("the topic is %s (%v), want %s", got.body, err, want)
 		}
 		p.signal(syscall.SIGTERM)

@@ -57,18 +57,21 @@ class Project:
         assert run.returncode == status, run.stderr
         return run.stdout + run.stderr
 
-    def enqueue(self, *, status: int = 0) -> str:
-        return self.manage("shell", "-c", "import shop; shop.bill.enqueue()", status=status)
+    def enqueue(self) -> None:
+        self.manage("shell", "-c", "import shop; shop.bill.enqueue()")
+
+    def in_transaction(self, statement: str, *, status: int = 0) -> str:
+        code = f"from django.db import transaction\nglobal os\nimport os, shop\nwith transaction.atomic(): {statement}"
+        return self.manage("shell", "-c", code, status=status)
 
 
 def test_a_committed_task_survives_a_crash_by_default(spool: Spool, tmp_path: Path) -> None:
     project = Project(tmp_path, spool)
     assert "manage.py migrate" in project.manage("check")
-    assert "manage.py migrate" in project.enqueue(status=1)
+    assert "manage.py migrate" in project.in_transaction("shop.bill.enqueue()", status=1)
     project.manage("migrate")
     assert "no issues" in project.manage("check")
-    view = "with transaction.atomic(): transaction.on_commit(lambda: os._exit(9)); shop.bill.enqueue()"
-    project.manage("shell", "-c", f"from django.db import transaction\nglobal os\nimport os, shop\n{view}", status=9)
+    project.in_transaction("transaction.on_commit(lambda: os._exit(9)); shop.bill.enqueue()", status=9)
     assert project.manage("spoolraft_work", "--batch").count("billed") == 1
 
 
@@ -79,10 +82,18 @@ def test_a_project_without_a_database_sends_at_once(spool: Spool, tmp_path: Path
     assert project.manage("spoolraft_work", "--batch").count("billed") == 1
 
 
-def test_a_project_without_the_app_enqueues_nothing(spool: Spool, tmp_path: Path) -> None:
+@pytest.mark.parametrize("has_app", [True, False])
+def test_a_missing_outbox_loses_no_task_after_a_commit(spool: Spool, tmp_path: Path, has_app: bool) -> None:
+    Project(tmp_path, spool, has_app=has_app).in_transaction("transaction.on_commit(shop.bill.enqueue)")
+    repaired = Project(tmp_path, spool)
+    repaired.manage("migrate")
+    assert repaired.manage("spoolraft_work", "--batch").count("billed") == 1
+
+
+def test_a_project_without_the_app_commits_no_task(spool: Spool, tmp_path: Path) -> None:
     project = Project(tmp_path, spool, has_app=False)
     assert "INSTALLED_APPS" in project.manage("check", status=1)
-    assert "INSTALLED_APPS" in project.enqueue(status=1)
+    assert "INSTALLED_APPS" in project.in_transaction("shop.bill.enqueue()", status=1)
 
 
 @pytest.mark.parametrize("engine", ENGINES)

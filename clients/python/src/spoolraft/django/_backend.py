@@ -27,6 +27,7 @@ from .._messages import Delivery, Inspected, Json, Message, parse_optional_time
 from .._state import LEASE_GONE
 from ._api import BaseTaskBackend, Status, base, exceptions, normalize_json, signals, tasks
 from ._call import call
+from ._commit import open_transactions
 from ._outbox import places
 from ._record import Record, now
 from ._unsent import send_after_commit
@@ -119,7 +120,7 @@ class Backend(BaseTaskBackend):
         if not self._uses_outbox:
             return None
         if not apps.is_installed("spoolraft.django"):
-            raise ImproperlyConfigured(NOT_INSTALLED)
+            raise places.MissingOutbox(NOT_INSTALLED)
         from ._outbox.store import Outbox  # importing it registers its model, which other projects must not see
 
         return Outbox(self.alias, self.client, self._message, self._create_queues)
@@ -206,11 +207,15 @@ class Backend(BaseTaskBackend):
         def announce() -> None:
             signals.task_enqueued.send(type(self), task_result=result)
 
-        if outbox := self._outbox:
-            self._check_size(record, message)
-            places.even_in_async_code(lambda: outbox.add(record, message, announce))
-        else:
-            send_after_commit(record, lambda: self._send(client, record.queue, message), announce)
+        try:
+            if outbox := self._outbox:
+                self._check_size(record, message)
+                places.even_in_async_code(lambda: outbox.add(record, message, announce))
+                return result
+        except places.MissingOutbox:
+            if open_transactions():  # otherwise the error would undo nothing, and only lose the task
+                raise
+        send_after_commit(record, lambda: self._send(client, record.queue, message), announce)
         return result
 
     def enqueue_again(self, logged: str) -> None:

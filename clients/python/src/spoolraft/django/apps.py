@@ -38,7 +38,7 @@ def _check_tables(databases: Collection[str] | None = None, **kwargs: Any) -> li
         return []
     return [
         checks.Warning(
-            f"The database {alias} has no table for the outbox, so enqueuing a task there raises an error.",
+            f"The database {alias} has no table for the outbox, so an enqueue in its transactions fails.",
             hint=remedy,
             id="spoolraft.W002",
         )

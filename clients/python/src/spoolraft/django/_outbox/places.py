@@ -33,6 +33,10 @@ FIND_TABLES = """
 _tables: dict[tuple[str, str], str] = {}  # by the database's alias and name, which Django's test runner changes
 
 
+class MissingOutbox(ImproperlyConfigured):
+    """The project has not installed the app, or has not created its table."""
+
+
 def _outside_request(function: Callable[[], T]) -> T:
     return _in_thread(function, contextvars.Context())
 

@@ -24,7 +24,7 @@ from ..._transport import FIRST_PAUSE, Pace, is_retryable
 from .._commit import after_commit, open_transactions
 from .._record import Record
 from .models import FOR_SPOOL, Row, UnsentTask, rows
-from .places import TABLE, conflict_among, how_to_create_table, how_to_migrate, outbox_databases
+from .places import TABLE, MissingOutbox, conflict_among, how_to_create_table, how_to_migrate, outbox_databases
 
 HEAD_START = 2.0  # how long relays leave a new row to the process that added it
 SHORTEST_REST, LONGEST_REST = 1.0, 30.0
@@ -144,7 +144,7 @@ def _insert(database: str, **fields: object) -> None:
     except (OperationalError, ProgrammingError) as e:
         if TABLE not in str(e):
             raise
-        raise ImproperlyConfigured(
+        raise MissingOutbox(
             f"The task was not enqueued, because the database {database} has no usable table for the outbox. "
             + how_to_migrate(database)
         ) from e
@@ -173,7 +173,7 @@ def _databases_for_a_new_task() -> list[str]:
         routed = router.db_for_write(UnsentTask)
         chosen = [routed] if routed in with_table else with_table[:1]
     if not chosen:
-        raise ImproperlyConfigured(
+        raise MissingOutbox(
             "The task was not enqueued, because the database of its transaction has no outbox. "
             + how_to_create_table(min(in_transaction, default="default"))
         )

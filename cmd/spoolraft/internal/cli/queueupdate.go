@@ -45,7 +45,7 @@ func queueUpdateCommand() *cobra.Command {
 		removesRetention := c.Flags().Changed(flagRetention) && s.retention == 0
 		onlyRetention := settings == client.Settings{RetentionSeconds: settings.RetentionSeconds}
 		switch {
-		case settings == client.Settings{}:
+		case len(args) == 1 && settings == client.Settings{}:
 			return exit.Usagef("nothing to change: give at least one setting")
 		case len(args) == 1:
 			q, err := api.UpdateQueueByUID(c.Context(), args[0], uid, settings)

@@ -145,7 +145,7 @@ func refusedMessage(r *fsm.Result, m Message) error {
 	case fsm.CodeQueueNotFound, fsm.CodeTopicNotFound, fsm.CodeSpoolNotFound:
 		return temporaryf("%s does not exist in spool %s", m.target(), m.Spool)
 	case fsm.CodeNoSubscription:
-		return temporaryf("topic %s has no subscription, or it has requireMatch and no active subscription matches the message", m.Topic)
+		return temporaryf("topic %s has no active subscription, or it has requireMatch and no active subscription matches the message", m.Topic)
 	case fsm.CodeCopiesTooLarge:
 		return fmt.Errorf("the copies for the subscriptions of topic %s are larger than %d bytes together", m.Topic, r.Max)
 	case fsm.CodeQueueDeleting:

@@ -71,7 +71,7 @@ const (
 	CodeTopicLimit           Code = 51 // Max is set
 	CodeSubscriptionNotFound Code = 52
 	CodeSubscriptionLimit    Code = 53 // Max is set
-	CodeNoSubscription       Code = 54 // a native topic has no subscription, or no queue would get a copy and the topic has RequireMatch set
+	CodeNoSubscription       Code = 54 // a native topic has no active subscription, or no queue would get a copy and the topic has RequireMatch set
 	CodeCopiesTooLarge       Code = 55 // Max is set
 	CodeStaleRoute           Code = 56 // the topic's filters have changed since the [Route] was computed
 

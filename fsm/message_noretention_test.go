@@ -95,6 +95,9 @@ func TestOnlyANativeTopicNeedsASubscription(t *testing.T) {
 	r.want(fsm.CodeNoSubscription, keyed)
 	createPlain(r, "q")
 	r.ok(subscribe("q"))
+	r.ok(fsm.Command{Op: fsm.OpDeleteQueue, Queue: "q"})
+	r.want(fsm.CodeNoSubscription, keyed)
+	createPlain(r, "q")
 	if copies := len(r.ok(keyed).Targets); copies != 1 {
 		t.Errorf("the repeat made %d copies", copies)
 	}

@@ -83,8 +83,12 @@ func TestASearchTellsAProcessedPublishFromALostOne(t *testing.T) {
 
 func TestAPublishThatMissedASubscriberDoesNotLookAcked(t *testing.T) {
 	r := newCopyRig(t, fsm.LastVersion)
+	r.create("other", nil)
+	r.ok(subscribe("other"))
 	r.ok(fsm.Command{Op: fsm.OpDeleteQueue, Queue: "q"})
 	missed := r.ok(publish("x")).ID
+	r.ok(withLease(fsm.OpAck, r.ok(recv("other"))))
+	r.ok(fsm.Command{Op: fsm.OpUnsubscribe, Topic: publish("x").Topic, Queue: "other"})
 	r.create("q", nil)
 	later := r.ok(publish("x")).ID
 	if got := r.copyEndings(missed) + r.copyEndings(later); got != "[?][q stored acked]" {

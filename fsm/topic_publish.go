@@ -130,13 +130,18 @@ func (m *Machine) targets(t *queue, c *Command, nowMs int64) (count uint64, last
 	return count, last
 }
 
+// hasActiveSubscription reports whether some queue would get a publish to the topic t, if no filter rejected it.
+func (m *Machine) hasActiveSubscription(t *queue) bool {
+	return slices.ContainsFunc(t.topic.subscriptions, func(s subscription) bool { return m.target(t, &s, m.nowMs) != nil })
+}
+
 // checkCopies returns the number of copies that a publish to the topic t would store. It returns a
 // rejection if the copies are too large in total, or if the topic would drop the message although nobody has
 // asked for that.
 func (m *Machine) checkCopies(t *queue, c *Command) (uint64, Result) {
 	copies, _ := m.targets(t, c, m.nowMs)
 	native := t.metadata.Revision == 0 // Only a protocol adapter writes metadata, and its protocol decides.
-	lacksSubscribers := native && len(t.topic.subscriptions) == 0 && m.rules >= RequiredSubscribers
+	lacksSubscribers := copies == 0 && native && m.rules >= RequiredSubscribers && !m.hasActiveSubscription(t)
 	switch {
 	case lacksSubscribers, copies == 0 && t.topic.requireMatch:
 		return 0, Result{Code: CodeNoSubscription}

@@ -202,7 +202,7 @@ const (
 	// RestartedRecoveries makes every recovery of a failed message restart its retention, as [Command.RestartRetention] does.
 	RestartedRecoveries Version = 34
 
-	// RequiredSubscribers refuses a publish to a native topic without subscriptions, and a new topic whose
+	// RequiredSubscribers refuses a publish to a native topic without an active subscription, and a new topic whose
 	// subscriptions name a queue that is not active.
 	RequiredSubscribers Version = 34
 )

@@ -3200,7 +3200,7 @@ components:
       additionalProperties: false
       properties:
         dedupWindowSeconds: { type: integer, minimum: 0, maximum: 604800, description: "How long deduplication keys are remembered. The default is 300, and 0 rejects publishes with a key." }
-        requireMatch: { type: boolean, description: "If true, a publish that would store no copy gets 409 `no_subscription`, as one to a topic without subscriptions always does." }
+        requireMatch: { type: boolean, description: "If true, a publish that would store no copy gets 409 `no_subscription`, as one to a topic without an active subscription always does." }
         subscriptions:
           type: object
           propertyNames: { pattern: "^[A-Za-z0-9_:-]{1,128}$" }

@@ -14,7 +14,7 @@ var (
 	problemTopicExists = &problem{status: 409, kind: "topic_exists",
 		message: "The topic already exists with other settings, which were not changed. Use PATCH to change them."}
 	problemNoSubscription = &problem{status: 409, kind: "no_subscription",
-		message: "No queue would get the message, because the topic has no subscription, or it has requireMatch and no active subscription matches. Nothing was changed. Subscribe a queue or check the filters, and then retry."}
+		message: "No queue would get the message, because the topic has no subscription whose queue is active, or it has requireMatch and none of those matches. Nothing was changed. Subscribe or recreate a queue, or check the filters, and then retry."}
 )
 
 // problemOfTopic returns the response to a rejected request for a topic. It returns nil if the request

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http/httptest"
+	"path"
 	"reflect"
 	"strings"
 	"testing"
@@ -117,6 +118,9 @@ func TestSubscriptions(t *testing.T) {
 	wantStatus(t, do(s, "DELETE", testQueue+"?mode=force", ""), 202)
 	wantStatus(t, do(s, "PUT", dead, ""), 200)
 	wantProblem(t, do(s, "PUT", testTopic+"/subscriptions/nope", ""), 404, "queue_not_found")
+	wantProblem(t, do(s, "POST", testTopic+"/publish", ""), 409, "no_subscription")
+	configuredBySNS := fsm.Command{Op: fsm.OpUpdateTopic, Spool: "default", Topic: path.Base(testTopic), Metadata: &fsm.Metadata{Text: "{}"}}
+	s.broker.(*localBroker).apply(configuredBySNS)
 	wantHeaders(t, do(s, "POST", testTopic+"/publish", ""), 201, headerCopies, "0")
 	topic := decode[topicJSON](t, do(s, "GET", testTopic, ""))
 	if a, b := topic.Subscriptions[0], topic.Subscriptions[1]; a.State != "queue_draining" || b.State != "queue_missing" || b.SkippedTotal != 1 || topic.Stats.UnroutedTotal != 1 {

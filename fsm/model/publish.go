@@ -72,11 +72,11 @@ func (m *Model) copies(c *fsm.Command) (n uint64) {
 }
 
 // checkCopies checks the copies that a publish would store. It rejects the publish if they are too large
-// together, if a topic without metadata has no subscription, or if the topic requires a match and no subscription matches.
+// together, if a topic without metadata has no subscription with a receiver, or if the topic requires a match and no subscription matches.
 func (m *Model) checkCopies(c *fsm.Command) fsm.Result {
 	switch {
 	case c.Topic == "":
-	case m.rules >= 34 && m.topicNamed(c.Topic).metadata.Revision == 0 && len(m.topicNamed(c.Topic).subscriptions) == 0:
+	case m.rules >= 34 && m.topicNamed(c.Topic).metadata.Revision == 0 && m.copies(&fsm.Command{Topic: c.Topic}) == 0:
 		return refuse(fsm.CodeNoSubscription)
 	case m.copies(c) == 0 && m.topicNamed(c.Topic).requireMatch:
 		return refuse(fsm.CodeNoSubscription)

@@ -116,12 +116,12 @@ func TestABlockedScheduleKeepsItsPositionAndWritesNothing(t *testing.T) {
 		subscribe = fsm.Command{Op: fsm.OpSubscribe, Topic: "t", Queue: "q", Subscription: &fsm.Subscription{}}
 	)
 	for cause, x := range map[string]struct{ block, fix commands }{
-		"queue q does not exist":   {commands{remove}, commands{create}},
-		"queue q is being deleted": {commands{send, {Op: fsm.OpDeleteQueue, Queue: "q", Drain: true}}, commands{remove, create}},
-		"is suspended":             {commands{{Op: fsm.OpSetCaps, Suspended: true}}, commands{unlimit}},
-		"is full":                  {commands{send, {Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxMessages: 1}}}, commands{unlimit}},
-		"topic t does not exist":   {nil, commands{topic, subscribe}},
-		"topic t requires a match": {commands{topic}, commands{subscribe}},
+		"queue q does not exist":             {commands{remove}, commands{create}},
+		"queue q is being deleted":           {commands{send, {Op: fsm.OpDeleteQueue, Queue: "q", Drain: true}}, commands{remove, create}},
+		"is suspended":                       {commands{{Op: fsm.OpSetCaps, Suspended: true}}, commands{unlimit}},
+		"is full":                            {commands{send, {Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxMessages: 1}}}, commands{unlimit}},
+		"topic t does not exist":             {nil, commands{topic, subscribe}},
+		"topic t has no active subscription": {commands{topic}, commands{subscribe}},
 	} {
 		t.Run(cause, func(t *testing.T) {
 			r, d := newRig(t), every(100)

@@ -232,7 +232,7 @@ func (s *Schedule) reason(r fsm.Result) string {
 	case fsm.CodeTopicNotFound:
 		return "the topic " + s.Topic + " does not exist"
 	case fsm.CodeNoSubscription:
-		return "the topic " + s.Topic + " has no subscription, or requires a match that no active subscription gives"
+		return "the topic " + s.Topic + " has no active subscription, or requires a match that none gives"
 	case fsm.CodeSpoolNotFound:
 		return "the spool " + s.Spool + " does not exist"
 	case fsm.CodeSpoolSuspended:

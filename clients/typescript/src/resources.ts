@@ -112,7 +112,7 @@ export interface Trail {
 
 export interface TopicSettings {
   dedupWindowSeconds?: number;
-  /** Rejects a publish that matches no subscription. A topic without any subscription rejects it anyway. */
+  /** Rejects a publish that matches no subscription. A topic without an active subscription rejects it anyway. */
   requireMatch?: boolean;
 }
 

@@ -71,7 +71,7 @@ func ErrorOf(r *fsm.Result, err error) *wire.Error {
 	case fsm.CodeSubscriptionLimit:
 		return wire.SubscriptionLimitExceeded.Errorf("The topic has reached its limit of %d subscriptions, so the queue was not subscribed. Remove one that is no longer needed.", r.Max)
 	case fsm.CodeNoSubscription:
-		return invalid("No queue would get the message. The topic was not created through SNS and has no subscription, or it has the setting requireMatch and no active subscription matches")
+		return invalid("No queue would get the message. The topic was not created through SNS and has no active subscription, or it has the setting requireMatch and no active subscription matches")
 	case fsm.CodeCopiesTooLarge:
 		return invalid("The copies of the message together exceed %d bytes; reduce its size or the number of matching subscriptions", r.Max)
 	case fsm.CodeSpoolSuspended:

@@ -378,7 +378,7 @@ class Client:
     ) -> Sent:
         """Stores a copy in every subscribed queue whose filter matches, or in none. It is retried like `send`.
 
-        A topic without any subscription refuses it with the kind "no_subscription".
+        A topic without an active subscription refuses it with the kind "no_subscription".
         """
         message = Message(payload, dedup_key, delay, attributes, group, traceparent, tenant, deliver_at, priority)
         return self._send(self._requests.to_topic(topic), message, timeout)

@@ -95,7 +95,7 @@ func (p *planner) planSubscriptions(f *queuefile.File, present []client.Subscrip
 		p.warn("the filters of the topic %s change one after the other: to move events between them without a gap, first apply only the wider one", f.Name)
 	}
 	if losesAll := p.prune && len(present) > 0 && len(f.Topic.Subscriptions) == 0; losesAll {
-		p.warn("the topic %s will have no subscription, so its publishes will reach no queue", f.Name)
+		p.warn("the topic %s will have no subscription, so it will reject every publish", f.Name)
 	}
 	for _, s := range slices.Concat(added, kept) {
 		have, exists := existing[s.Queue]

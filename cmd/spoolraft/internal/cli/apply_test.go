@@ -219,7 +219,7 @@ func TestApplyWarnsOfWhatItCannotKnow(t *testing.T) {
 	edited := queueFiles{"jobs": "", "c.schedule": yearly + "missed: skip", "t.topic": ""}
 	s.applies(edited, "--dry-run", exit.Done, "a keeps running beside the new c")
 	s.ok("schedule pause b")
-	s.applies(edited, "--dry-run --prune", exit.Done, "c starts unpaused", "will reach no queue")
+	s.applies(edited, "--dry-run --prune", exit.Done, "c starts unpaused", "will reject every publish")
 
 	dir := queueFiles{"jobs": ""}.write(t)
 	if err := os.Rename(edited.write(t), filepath.Join(dir, "schedules")); err != nil {

@@ -54,4 +54,3 @@ func (n *Node) Upgraded() bool { return n.replica.Upgraded() }
 func (n *Node) AppliedIndex() uint64 {
 	return n.replica.Read(fsm.Query{Kind: fsm.QueryDocument, Document: fsm.ChannelDocument}).AppliedIndex
 }
-

@@ -19,7 +19,7 @@ type FullNode struct {
 	KeysOf string
 }
 
-// keysOf precedes [FullNode.KeysOf] in a result. Earlier versions show both as part of the node's name.
+// keysOf precedes [FullNode.KeysOf] in a result.
 const keysOf = " with the deduplication keys of the "
 
 // Refusal returns the result for a command that was not proposed because the node f is full. The result

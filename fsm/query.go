@@ -57,7 +57,7 @@ type Stats struct {
 	Totals                                         Totals
 	DedupKeys                                      uint64 // the number of deduplication keys that are currently stored
 	OldestMs                                       int64  // when the oldest stored message was created, or 0; in a sum over queues, the earliest such time
-	SampledAtMs                                    int64  // when the stats were taken; 0 if the leader runs an earlier version
+	SampledAtMs                                    int64  // when the stats were taken
 	StartedAtMs                                    int64  // when the queue was created and Totals started; in a sum over queues, the earliest such time
 	// AsOf is the moment of these stats in the queue's history, which a bulk job can use as its cutoff (see
 	// [Point]). It is not set in a sum over queues.

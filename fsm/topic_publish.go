@@ -141,7 +141,8 @@ func (m *Machine) hasActiveSubscription(t *queue) bool {
 func (m *Machine) checkCopies(t *queue, c *Command) (uint64, Result) {
 	copies, _ := m.targets(t, c, m.nowMs)
 	native := t.metadata.Revision == 0 // Only a protocol adapter writes metadata, and its protocol decides.
-	lacksSubscribers := copies == 0 && native && m.rules >= RequiredSubscribers && !m.hasActiveSubscription(t)
+	needsSubscribers := native && m.rules >= RequiredSubscribers
+	lacksSubscribers := copies == 0 && needsSubscribers && !m.hasActiveSubscription(t)
 	switch {
 	case lacksSubscribers, copies == 0 && t.topic.requireMatch:
 		return 0, Result{Code: CodeNoSubscription}

@@ -140,7 +140,9 @@ func (w *retries) handle(s resolver, got *history.Op, d history.Delivery) {
 	case 2:
 		r.Kind, r.DelaySeconds = history.Release, s.Dice.Weighted(80, 20)
 	case 3:
-		r.Kind, r.Reason = history.Fail, s.name("declined")
+		if got.Queue != deadQueue { // A failed dead letter would stay in its queue, where Finish does not recover it.
+			r.Kind, r.Reason = history.Fail, s.name("declined")
+		}
 	case 4:
 		r.Kind = history.Discard
 	case 5:

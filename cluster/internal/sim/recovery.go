@@ -14,6 +14,9 @@ import (
 const (
 	// recoveryTime is how long each stage of a recovery may take after all faults have ended.
 	recoveryTime = time.Minute
+	// tinySweepTime is how long overdue expiries may take with -tiny-work. An entry then applies one or two
+	// instead of a thousand, and a slow network carries only about ten entries a second.
+	tinySweepTime = 20 * time.Minute
 	// stuckTime is how long a follower may be stuck before its leader must stop counting it as healthy.
 	stuckTime = 10 * time.Second
 	// slownessMemory is how long a leader may still give way after it has stopped being slow.
@@ -64,7 +67,12 @@ func (r *run) comeToRest() bool {
 	if r.slowed && !r.wait(slownessMemory) {
 		return false
 	}
-	return r.inTurn(r.reference.idle, r.converged) && r.require(ruleAccounts, r.balanced)
+	sweepTime := recoveryTime
+	if r.TinyWork > 0 {
+		sweepTime = tinySweepTime
+	}
+	isIdle := r.requireWithin(sweepTime, ruleProgress, r.reference.idle)
+	return isIdle && r.eventually(r.converged) && r.require(ruleAccounts, r.balanced)
 }
 
 // balanced returns an error unless every node's accounts of work under way are 0. What a node fails to give
@@ -127,7 +135,11 @@ func (r *run) inTurn(conditions ...func() error) bool {
 // require calls condition until it returns nil, and breaks the rule if that takes too long. Meanwhile it restarts
 // the nodes that exit, as a supervisor would.
 func (r *run) require(broken rule, condition func() error) bool {
-	for end := time.Now().Add(recoveryTime); r.failure.Load() == nil; r.wait(100 * time.Millisecond) {
+	return r.requireWithin(recoveryTime, broken, condition)
+}
+
+func (r *run) requireWithin(limit time.Duration, broken rule, condition func() error) bool {
+	for end := time.Now().Add(limit); r.failure.Load() == nil; r.wait(100 * time.Millisecond) {
 		for _, m := range r.machines {
 			m.start()
 		}
@@ -136,7 +148,7 @@ func (r *run) require(broken rule, condition func() error) bool {
 			return true
 		}
 		if time.Now().After(end) {
-			r.violate(broken, "%v after all faults ended: %v", recoveryTime, err)
+			r.violate(broken, "%v after all faults ended: %v", limit, err)
 		}
 	}
 	return false

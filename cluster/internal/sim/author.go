@@ -306,6 +306,9 @@ func (a *author) job(queue string) *fsm.JobOrder {
 	switch j.Action {
 	case fsm.ActionRecover:
 		j.State = oneOf(a.dice, fsm.StateFailed, fsm.StateDelayed)
+		if worklimit.Tiny > 0 { // The model cannot follow a job that pauses while a group's retention restarts. The tests of fsm cover that.
+			j.State = fsm.StateDelayed
+		}
 		j.IncludeLater = j.State == fsm.StateDelayed && a.oneIn(2)
 	case fsm.ActionMove:
 		if j.To, j.PerSecond = oneOf(a.dice, exploredQueues...), sometimes[uint32](a, 3, 10); j.To == queue {

@@ -225,7 +225,14 @@ func (o *overlap) checkPrompt(t *rapid.T) {
 		commands = append(commands, fsm.Command{Op: fsm.OpSend, Queue: "a"})
 	}
 	if !fsm.HasRaise(o.main.m) {
-		raises := []fsm.Command{retainFor(fsm.OpUpdateQueue, 600)}
+		var raises []fsm.Command
+		queue := o.model.Read(fsm.Query{Kind: fsm.QueryQueues, Spool: fsm.DefaultSpool, Names: []string{"a"}, Limit: 1}).Queues[0]
+		if queue.Settings.RetentionSeconds != 0 {
+			raises = append(raises, retainFor(fsm.OpUpdateQueue, 600))
+		}
+		if o.main.m.Rules() >= fsm.NoRetention {
+			raises = append(raises, retainFor(fsm.OpUpdateQueue, 0))
+		}
 		if caps.MaxRetentionSeconds != 0 {
 			raises = append(raises, limitRetention(fsm.OpSetCaps, 0), limitRetention(fsm.OpUpdateSpool, 0))
 		}

@@ -3,6 +3,7 @@ package fsm_test
 import (
 	"cmp"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"testing"
@@ -87,6 +88,7 @@ func (a *auditor) look(atMs int64) view {
 			handle := fsm.Token{Sort: fsm.Handle, Queue: x.ID.Queue, Message: x.ID.Message, Moves: x.Moves}
 			got := image.Read(fsm.Query{Kind: fsm.QueryInspect, Spool: fsm.DefaultSpool, Token: handle})
 			a.require(2, got.Load() == nil && got.Code == fsm.CodeOK, "message %v cannot be read", x.ID)
+			x.ExpiresAtMs = cmp.Or(x.ExpiresAtMs, math.MaxInt64) // Without a retention, no expiry can excuse a loss.
 			v.messages[x.ID] = seenMessage{x, q.Name, content{got.Payload, got.Envelope, got.Trace}, got.StableID}
 			groups[got.Envelope.Group()] = true
 		}

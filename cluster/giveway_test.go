@@ -6,6 +6,8 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"github.com/spoolraft/spoolraft/test/await"
 )
 
 // blackHole is a network whose outgoing connections deliver nothing from their first large write on, as with
@@ -154,10 +156,17 @@ func TestLeadershipDoesNotCircleIfAllLinksAreTooSlow(t *testing.T) {
 			}
 		}
 		defer c.net.Heal()
-		for attempts := 1; c.send(name(c.leader()), 2<<20, time.Minute) != nil; attempts++ {
+		for attempts := 1; ; attempts++ {
+			leader := c.leader()
+			term := leader.raft.Term()
+			if c.send(name(leader), 2<<20, time.Minute) == nil {
+				return
+			}
 			if attempts > len(c.names) {
 				t.Fatalf("the send has failed %d times", attempts)
 			}
+			// A leader that resigns fails its commands a moment before it stops leading. Each attempt must go to a new one.
+			await.Until(t, "a new leader", func() bool { return c.leader().raft.Term() > term })
 		}
 	})
 }

@@ -149,7 +149,10 @@ func (m *Message) appendWithProvenance(b []byte) []byte {
 // hasOptions reports whether the settlement has a field that only [Settle.appendWithOptions] encodes.
 func (s *Settle) hasOptions() bool {
 	_, delayed := s.delaySeconds()
-	return delayed && s.Op == OpNack || s.Reason != "" || s.LeaseFor > 0
+	hasBackoff := delayed && s.Op == OpNack // The plain encoding has room only for the delay of a release.
+	hasReason := s.Reason != ""
+	hasLeaseLength := s.LeaseFor > 0
+	return hasBackoff || hasReason || hasLeaseLength
 }
 
 func (s *Settle) append(b []byte) []byte {

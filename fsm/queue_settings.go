@@ -154,7 +154,11 @@ type Setting struct {
 }
 
 // Allows reports whether v is a valid value of a numeric setting.
-func (s *Setting) Allows(v uint32) bool { return s.Min <= v && v <= s.Max || v == 0 && s.zeroSince > 0 }
+func (s *Setting) Allows(v uint32) bool {
+	isInRange := s.Min <= v && v <= s.Max
+	isOff := v == 0 && s.zeroSince > 0
+	return isInRange || isOff
+}
 
 // accessor gives access to one field of [Settings].
 type accessor interface {

@@ -76,7 +76,7 @@ type Consumer struct {
 
 	Workers  int           // how many messages are handled at a time; the default is 1
 	DrainFor time.Duration // how long handlers may continue at shutdown; the default is DefaultDrainFor
-	OnError  func(error)   // OnError, if set, receives errors that do not end Run. It may be called concurrently.
+	OnError  func(error)   // OnError receives the errors that do not end Run, perhaps concurrently. By default, they go to the standard logger.
 
 	// OnDeliveryError, if set, is called instead of OnError for errors that concern one message.
 	OnDeliveryError func(d *Delivery, err error)
@@ -367,16 +367,17 @@ func (c *Consumer) report(d *Delivery, err error) {
 	case c.OnError != nil:
 		notifyBriefly("OnError", func() { c.OnError(err) })
 	case d != nil:
-		logPanic(d, err)
+		notifyBriefly("the log", func() { log.Printf("spoolraft: queue %s: message %s: %v", c.Queue, d.ID, err) })
+	default:
+		notifyBriefly("the log", func() { log.Printf("spoolraft: queue %s: %v", c.Queue, err) })
 	}
 }
 
-// reportOutage reports why the consumer cannot receive. Without OnError, it logs the first error of an outage.
+// reportOutage reports why the consumer cannot receive. Without OnError, it logs only the first error of an outage.
 func (c *Consumer) reportOutage(err error, first bool) {
-	if c.OnError == nil && first {
-		notifyBriefly("the log", func() { log.Printf("spoolraft: queue %s: %v", c.Queue, err) })
+	if first || c.OnError != nil {
+		c.report(nil, err)
 	}
-	c.report(nil, err)
 }
 
 // reportLater reports an error without delaying a renewal or a settlement.

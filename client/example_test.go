@@ -102,7 +102,6 @@ func ExampleConsumer() {
 			stop()
 			return nil // Returning nil acks the message. An error would cause a retry.
 		},
-		OnError: func(err error) { log.Print(err) },
 	}
 	if err := consumer.Run(ctx); err != nil {
 		log.Fatal(err)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log"
 	"math/rand/v2"
 	"time"
 )
@@ -39,13 +38,6 @@ func isDuplicate(d *Delivery, err error) bool {
 	e, ok := errors.AsType[*Error](err)
 	_, permanent := errors.AsType[permanentError](err)
 	return ok && !permanent && e != nil && e.lease == d.Lease
-}
-
-// logPanic logs a handler's panic, so that the panic is visible in a program that has no error callback.
-func logPanic(d *Delivery, err error) {
-	if p, ok := errors.AsType[*panicError](err); ok {
-		log.Printf("spoolraft: message %s: %v", d.ID, p)
-	}
 }
 
 func failureReason(err error) string {

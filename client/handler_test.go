@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log"
 	"net/http"
 	"runtime"
 	"strings"
@@ -57,6 +58,38 @@ func TestHandlerFailures(t *testing.T) {
 			reported := s.consumeOne(client.Consumer{Timeout: 2 * time.Second, Handle: func(ctx context.Context, _ *client.Delivery) error { return tt.handle(ctx) }})
 			if m := s.messages()[0]; m.FailedBy != tt.failedBy || m.Reason != tt.reason || !strings.Contains(fmt.Sprint(reported), tt.reported) {
 				t.Errorf("the message is %+v, and the consumer reported %v", m, reported)
+			}
+		})
+	}
+}
+
+// This test is not parallel, because it replaces the output of the standard logger.
+func TestAConsumerWithoutCallbacksLogsItsErrors(t *testing.T) {
+	defer log.SetOutput(log.Writer())
+	for name, tt := range map[string]struct {
+		handle func(spool) error
+		text   string
+	}{
+		"error":      {func(spool) error { return errors.New("no stock") }, "no stock"},
+		"permanent":  {func(spool) error { return client.Permanent(errors.New("invalid")) }, "invalid"},
+		"panic":      {func(spool) error { panic("oops") }, "panic: oops"},
+		"failed-ack": {func(s spool) error { return s.DeleteQueue(t.Context(), "q", "") }, client.ErrLeaseLost.Error()},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSpool(t, address, client.Settings{})
+			s.send(client.Message{})
+			want := "spoolraft: queue q: message " + s.messages()[0].ID + ": " + tt.text
+			var logged strings.Builder
+			log.SetOutput(&logged)
+			ctx, stop := context.WithCancel(t.Context())
+			defer stop()
+			consumer := client.Consumer{Client: s.Client, Queue: "q", Handle: func(context.Context, *client.Delivery) error {
+				stop()
+				return tt.handle(s)
+			}}
+			must(t, consumer.Run(ctx))
+			if strings.Count(logged.String(), want) != 1 {
+				t.Errorf("the log has %q, want %q once", &logged, want)
 			}
 		})
 	}

@@ -71,7 +71,7 @@ func (n *Node) troubles() (found []trouble) {
 		found = append(found, trouble{"its disk is full", mesh.HasDiskSpace})
 	}
 	if n.raft.Serving() && n.repair.Status().MissingBytes > 0 {
-		found = append(found, trouble{"it lacks payloads", mesh.UpToDate})
+		found = append(found, trouble{"it lacks payloads", n.repair.Supplies})
 	}
 	if hasRightClock, wrong := n.clock.Wrong(); wrong {
 		found = append(found, trouble{"its clock is wrong", hasRightClock})

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
 	"github.com/spoolraft/spoolraft/cluster/internal/propose"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
@@ -143,31 +144,48 @@ func TestADistantLeaderWithoutAQuorumStepsDown(t *testing.T) {
 	}
 }
 
-// Node b has the smallest id among the followers, but is still fetching its payloads over slow links.
-func TestAFailoverPrefersAVoterWithAllPayloads(t *testing.T) {
-	virtual(t, func(t *testing.T) {
-		c := newCluster(t, 3, smallMemory)
-		stockBacklog(t, c, 1000)
-		b := c.nodes["b"]
-		if err := b.snapshots.Take(1, 1); err != nil {
+// restartWithoutPayloads returns a cluster whose node b has lost its payload files, and fetches them over slow links.
+func restartWithoutPayloads(t *testing.T) (c *testCluster, b *Node) {
+	c = newCluster(t, 3, smallMemory)
+	stockBacklog(t, c, 1000)
+	b = c.nodes["b"]
+	if err := b.snapshots.Take(1, 1); err != nil {
+		t.Fatal(err)
+	}
+	c.stop("b")
+	for _, path := range payloadFiles(t, b.cfg.DataDir) {
+		if err := os.Remove(path); err != nil {
 			t.Fatal(err)
 		}
-		c.stop("b")
-		for _, path := range payloadFiles(t, b.cfg.DataDir) {
-			if err := os.Remove(path); err != nil {
-				t.Fatal(err)
-			}
-		}
-		c.net.Limit("a", "b", 200<<10)
-		c.net.Limit("c", "b", 200<<10)
-		b = c.start("b")
+	}
+	c.net.Limit("a", "b", 100<<10)
+	c.net.Limit("c", "b", 100<<10)
+	b = c.start("b")
+	c.settled()
+	await.Until(t, "b misses its payloads", func() bool { return b.repair.Status().MissingBytes > 0 })
+	return c, b
+}
+
+// Node b has the smallest id among the followers.
+func TestAFailoverPrefersAVoterWithAllPayloads(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		c, _ := restartWithoutPayloads(t)
 		term := c.leader().raft.Term()
-		c.settled()
-		await.Until(t, "b misses its payloads", func() bool { return b.repair.Status().MissingBytes > 0 })
 		leaderLosses["exits"](c, "a")
 		if next := c.leader("a"); name(next) != "c" || next.raft.Term() != term+1 {
 			t.Errorf("%s leads after %d elections, want c after one", name(next), next.raft.Term()-term)
 		}
+	})
+}
+
+func TestALeaderThatLacksPayloadsGivesWayToASupplier(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		c, b := restartWithoutPayloads(t)
+		if err := c.leader().leader.HandOver(within(t), mesh.OneOf(b.self)); err != nil {
+			t.Fatal(err)
+		}
+		await.Until(t, "b leads", b.Leads)
+		await.Until(t, "b has given way", func() bool { return !b.raft.IsLeader() })
 	})
 }
 

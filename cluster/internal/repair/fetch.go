@@ -181,8 +181,9 @@ type fetcher struct {
 	applied func() uint64
 	spares  func([]fsm.Stored) []copyResponse // looks for other copies of the payloads on this node, mainly in its Raft log; see [Repairer.spares]
 
-	mu    sync.Mutex
-	links map[member.ID]*peer.Link // nil once closed
+	mu       sync.Mutex
+	links    map[member.ID]*peer.Link // nil once closed
+	supplied map[member.ID]bool       // whether a member sent every payload when it was last asked
 }
 
 // Reachable implements backlog.Peers.
@@ -247,7 +248,11 @@ func (f *fetcher) fetchBatch(ctx context.Context, want []fsm.Stored) []backlog.C
 		open = slices.DeleteFunc(open, func(i int) bool { return copies[i].Outcome == backlog.Found })
 	}
 	for _, id := range f.sources(leader) {
-		consult(id, func(ask []fsm.Stored) ([]copyResponse, error) { return f.ask(ctx, id, ask) })
+		consult(id, func(ask []fsm.Stored) ([]copyResponse, error) {
+			responses, err := f.ask(ctx, id, ask)
+			f.noteSupply(id, err == nil && allFollow(responses))
+			return responses, err
+		})
 	}
 	// If a member has reported that a message no longer exists, do not restore its payload from this node's
 	// log. This node may have freed the payload on purpose, because its disk was full.
@@ -261,13 +266,33 @@ func (f *fetcher) fetchBatch(ctx context.Context, want []fsm.Stored) []backlog.C
 	return copies
 }
 
+func allFollow(responses []copyResponse) bool {
+	return !slices.ContainsFunc(responses, func(r copyResponse) bool { return r.code != copyFollows })
+}
+
+func (f *fetcher) noteSupply(id member.ID, whole bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.supplied[id] = whole
+}
+
+// Supplies reports whether a member has the payloads that this node lacks. Its own report is not enough, because a
+// node notices a missing file only when it reads it. So it must also have sent all that this node last asked it for.
+func (r *Repairer) Supplies(id member.ID, v mesh.View) bool {
+	r.fetcher.mu.Lock()
+	defer r.fetcher.mu.Unlock()
+	return reportsAllPayloads(v) && r.fetcher.supplied[id]
+}
+
+func reportsAllPayloads(v mesh.View) bool { return !v.Lags() && !v.PartialPayloads }
+
 // sources returns all other members in the order in which to ask them for payloads. Followers that are up
 // to date and have all payloads come first. The leader comes next, because it has other work. The
 // remaining members come last, including those whose large responses would not arrive.
 func (f *fetcher) sources(leader member.ID) []member.ID {
 	rank := func(id member.ID) int {
 		switch v, ok := f.mesh.View(id); {
-		case !ok || v.PartialPayloads || v.Lags() || slices.Contains(v.Health.Lossy, f.raft.Self()):
+		case !ok || !reportsAllPayloads(v) || slices.Contains(v.Health.Lossy, f.raft.Self()):
 			return 2
 		case id == leader:
 			return 1

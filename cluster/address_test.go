@@ -1,11 +1,15 @@
 package cluster
 
 import (
+	"context"
+	"net"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/spoolraft/spoolraft/cluster/discovery"
+	"github.com/spoolraft/spoolraft/cluster/internal/health"
 	"github.com/spoolraft/spoolraft/cluster/internal/peer"
 	"github.com/spoolraft/spoolraft/test/await"
 )
@@ -74,5 +78,64 @@ func TestAPeerAtTheNodesOwnAddressIsReported(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), "--advertise") {
 			t.Errorf("it says %v", err)
 		}
+	})
+}
+
+// restartAnnouncing restarts a node on its old port, where the others still find it.
+func restartAnnouncing(c *ailingCluster, node, address string) {
+	c.t.Helper()
+	cfg := c.config(node)
+	cfg.PeerListen = c.nodes[node].acceptor.Addr().String()
+	cfg.Advertise = address
+	c.stop(node)
+	n, err := Start(c.t.Context(), cfg)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	c.nodes[node] = n
+	c.settled()
+}
+
+// aliasNetwork gives a port a second address.
+type aliasNetwork struct {
+	Network
+	aliases *sync.Map
+}
+
+func (n aliasNetwork) Dial(ctx context.Context, address string) (net.Conn, error) {
+	if target, ok := n.aliases.Load(address); ok {
+		address = target.(string)
+	}
+	return n.Network.Dial(ctx, address)
+}
+
+func TestTheStatusWarnsOfAnAddressThatNobodyReaches(t *testing.T) {
+	const announced, warning = "172.17.0.1:7000", "b announces the address 172.17.0.1:7000"
+	const trialRound = 2 * health.TrialInterval
+	virtual(t, func(t *testing.T) {
+		var aliasesOfC sync.Map
+		c := newAilingCluster(t, func(name string, cfg *Config) {
+			if name == "c" {
+				cfg.Network = aliasNetwork{cfg.Network, &aliasesOfC}
+			}
+		})
+		actual := c.addressOf("b")
+		restartAnnouncing(c, "b", announced)
+		time.Sleep(trialRound)
+		c.expect(true, 1, 0, warning)
+
+		aliasesOfC.Store(announced, actual)
+		time.Sleep(trialRound)
+		c.expect(true, 1, 0)
+
+		aliasesOfC.Clear()
+		lead(t, c.testCluster, "b")
+		time.Sleep(trialRound)
+		c.expect(true, 1, 1, warning)
+
+		lead(t, c.testCluster, "a")
+		restartAnnouncing(c, "b", "")
+		time.Sleep(trialRound)
+		c.expect(true, 1, 2)
 	})
 }

@@ -147,6 +147,7 @@ func (n *Node) warnings() (texts []string) {
 	texts = append(texts, n.versions.Warnings()...)
 	texts = append(texts, n.upgradeWarnings()...)
 	texts = append(texts, n.checker.Warnings()...)
+	texts = append(texts, n.mesh.AddressWarnings()...)
 	texts = append(texts, n.repair.Warnings()...)
 	for _, s := range n.raft.Servers() {
 		if id := member.ID(s.ID); n.payloadsOf(id).RepairFails {

@@ -22,7 +22,7 @@ func (n *Node) peerStatus() mesh.Status {
 	v := mesh.Status{
 		Applied: n.replica.AppliedIndex(), ClockMs: n.cfg.Clock().UnixMilli(), Full: n.disk.Full(), Saving: n.snapshots.Saving(),
 		Resources: n.capacity.Resources(),
-		Settled:   !n.identity.Joining(), CopyStatus: n.checker.Status(),
+		Settled:   !n.identity.Joining(), CopyStatus: n.checker.Status(), AddressStatus: n.mesh.AddressStatus(),
 		Hashes: n.replica.RecentHashes(hashesPerPing),
 		Knows:  n.cfg.tuning.version, Floor: n.cfg.tuning.minVersion, Noted: n.versions.LogVersion(), Adopted: n.Rules(), LastFrame: peer.LastFrameType,
 		Version: n.cfg.Version, API: n.cfg.API, Gossip: n.cfg.Gossip.Listen,

@@ -1,15 +1,11 @@
 package discovery
 
-import (
-	"maps"
-	"net"
-	"slices"
-)
+import "net"
 
 // choice is an address that a node has chosen to announce, because none was configured.
 type choice struct {
-	address   string
-	elsewhere []string // the addresses that the machine's other interfaces had at that time
+	address string
+	device  string // the interface that had the address
 }
 
 func (s networkInfo) choose(join []string) (*choice, error) {
@@ -17,20 +13,21 @@ func (s networkInfo) choose(join []string) (*choice, error) {
 	if err != nil {
 		return nil, err
 	}
-	interfaces := s.interfaces()
-	own := interfaces[address]
-	maps.DeleteFunc(interfaces, func(_, name string) bool { return name == own })
-	return &choice{address: address, elsewhere: slices.Collect(maps.Keys(interfaces))}, nil
+	return &choice{address: address, device: s.interfaces()[address]}, nil
 }
 
-// replacement returns the address that has taken the place of a chosen one, or "". While a link is down, a new
-// choice would fail or fall on another network, so the node is better off waiting.
+// replacement returns the address that has taken the place of a chosen one on its interface, or "". While a link is
+// down, a new choice would fail or fall on another network, so the node is better off waiting.
 func (s networkInfo) replacement(c *choice, join []string) string {
-	if _, present := s.interfaces()[c.address]; present {
+	devices := s.interfaces()
+	if _, present := devices[c.address]; present {
 		return ""
 	}
 	next, err := s.ownAddress(join)
-	if err != nil || next == c.address || slices.Contains(c.elsewhere, next) {
+	if err != nil {
+		return ""
+	}
+	if device, present := devices[next]; !present || device != c.device {
 		return ""
 	}
 	return next

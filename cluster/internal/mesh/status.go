@@ -31,6 +31,7 @@ type Status struct {
 	Resources
 	CopyStatus
 	PayloadStatus
+	AddressStatus
 
 	Knows     fsm.Version    `json:"LastOp,omitempty"` // the latest log version that the sender supports
 	Floor     fsm.Version    `json:",omitempty"`       // the earliest log version at which the sender serves, or 0 if it serves at any

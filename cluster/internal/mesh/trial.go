@@ -28,6 +28,8 @@ type trials struct {
 	passed  time.Time
 	failed  int   // in a row
 	failure error // of the last one
+
+	deadAddress string // the member's announced address, if the last trial passed only at another one
 }
 
 // startTrial sends a large ping on a new connection in the background, if that is due.
@@ -35,21 +37,23 @@ func (m *Mesh) startTrial(id member.ID) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	c := m.contacts[id]
-	if m.stopped || c.trials.running || time.Since(c.trials.passed) < health.TrialInterval || c.View == nil {
+	isLinked := c.View != nil
+	isDue := !c.trials.running && time.Since(c.trials.passed) >= health.TrialInterval
+	if m.stopped || !isLinked || !isDue {
 		return
 	}
 	c.trials.running = true
 	m.contacts[id] = c
-	m.wg.Go(func() { m.try(id) })
+	m.wg.Go(func() { m.try(id, c.View.Announced) })
 }
 
-func (m *Mesh) try(id member.ID) {
-	ping := m.cfg.Status()
-	ping.Probe, ping.Note = true, strings.Repeat(" ", trialBytes)
+func (m *Mesh) try(id member.ID, announced string) {
 	_, address, _ := m.checker.copies.Accepted(id)
-	l, _, err := m.open(id, address, ping, firstPongTimeout)
-	if err == nil {
-		l.Close()
+	err := m.tryAddress(id, address)
+	outcome := trials{passed: time.Now()}
+	usesAnother := err == nil && announced != "" && announced != address
+	if usesAnother && m.tryAddress(id, announced) != nil {
+		outcome.deadAddress = announced
 	}
 	// If the member has stopped or paused, the trial says nothing about the network.
 	running := errors.Is(err, errNoPong) || m.Responds(id)
@@ -58,14 +62,26 @@ func (m *Mesh) try(id member.ID) {
 	c := m.contacts[id]
 	c.trials.running = false
 	if err == nil {
-		c.trials = trials{passed: time.Now()}
+		c.trials = outcome
 	} else if running {
 		c.trials.failure = err
-		if c.trials.failed++; c.trials.failed == trialsForAnError {
+		c.trials.failed++
+		if c.trials.failed == trialsForAnError {
 			m.cfg.Log.Warn("a large request on a new connection does not reach a peer: check firewalls, the MTU and certificates", "peer", id, "error", err)
 		}
 	}
 	m.contacts[id] = c
+}
+
+func (m *Mesh) tryAddress(id member.ID, address string) error {
+	ping := m.cfg.Status()
+	ping.Probe = true
+	ping.Note = strings.Repeat(" ", trialBytes)
+	l, _, err := m.open(id, address, ping, firstPongTimeout)
+	if err == nil {
+		l.Close()
+	}
+	return err
 }
 
 // Unreached reports whether this node has failed to connect to a member, or to send it a large request.

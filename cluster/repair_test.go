@@ -333,6 +333,25 @@ func TestANodeIsNotPromotedBeforeItHasThePayloads(t *testing.T) {
 	})
 }
 
+func TestASlowSourceDoesNotHoldUpANewNode(t *testing.T) {
+	for _, slow := range []string{"a", "b", "c"} {
+		runVirtual(t, slow, func(t *testing.T) {
+			c := newCluster(t, 3, smallMemory)
+			lead(t, c, "a")
+			stockBacklog(t, c, 3000)
+			for _, n := range c.nodes {
+				saveAndCut(t, n)
+			}
+			c.net.Limit(slow, "d", 60<<10) // The payloads would take 47 seconds.
+			begun := time.Now()
+			awaitComplete(t, c.add("d"))
+			if took := time.Since(begun); took > 20*time.Second {
+				t.Errorf("the new node was ready after %v", took)
+			}
+		})
+	}
+}
+
 // A returning follower fetches only the payloads that it lacks, and frees those that were
 // consumed in the meantime.
 func TestAReturningFollowerFetchesOnlyWhatItLacks(t *testing.T) {

@@ -1,7 +1,6 @@
 package repair
 
 import (
-	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -68,15 +67,15 @@ func decodeFetch(data []byte) (applied uint64, want []fsm.Stored, err error) {
 		s.Bytes, s.Sum = uint32(next(fsm.MaxTextBytes)), uint32(next(math.MaxUint32))
 		want = append(want, s)
 	}
-	if batchOf(want) < len(want) {
+	if batchOf(want, backlog.BatchBytes) < len(want) {
 		err = peer.ErrBadFrame
 	}
 	return applied, want, err
 }
 
-// batchOf returns how many of the payloads go into one request.
-func batchOf(want []fsm.Stored) (n int) {
-	for bytes := 0; n < min(len(want), backlog.BatchPayloads) && bytes < backlog.BatchBytes; n++ {
+// batchOf returns how many of the payloads go into one request. The last one may exceed the size.
+func batchOf(want []fsm.Stored, size int) (n int) {
+	for bytes := 0; n < min(len(want), backlog.BatchPayloads) && bytes < size; n++ {
 		bytes += int(want[n].Bytes)
 	}
 	return n
@@ -181,9 +180,10 @@ type fetcher struct {
 	applied func() uint64
 	spares  func([]fsm.Stored) []copyResponse // looks for other copies of the payloads on this node, mainly in its Raft log; see [Repairer.spares]
 
-	mu       sync.Mutex
-	links    map[member.ID]*peer.Link // nil once closed
-	supplied map[member.ID]bool       // whether a member sent every payload when it was last asked
+	sources sources
+
+	mu    sync.Mutex
+	links map[member.ID]*peer.Link // nil once closed
 }
 
 // Reachable implements backlog.Peers.
@@ -195,8 +195,10 @@ func (f *fetcher) Reachable() string {
 func (f *fetcher) Fetch(ctx context.Context, want []fsm.Stored) []backlog.Copy {
 	copies := make([]backlog.Copy, 0, len(want))
 	for len(want) > 0 {
-		n := batchOf(want)
-		copies, want = append(copies, f.fetchBatch(ctx, want[:n])...), want[n:]
+		order, bytes := f.sources.plan(f.candidates(), time.Now())
+		n := batchOf(want, bytes)
+		copies = append(copies, f.fetchBatch(ctx, order, want[:n])...)
+		want = want[n:]
 	}
 	return copies
 }
@@ -205,7 +207,7 @@ func (f *fetcher) Fetch(ctx context.Context, want []fsm.Stored) []backlog.Copy {
 // node's Raft log. If every member reports that it has no good copy of a payload, fetchBatch returns a
 // guess if one was offered, and otherwise declares the payload lost. A guess consists of bytes that have
 // the right length and checksum but are not known to belong to the message.
-func (f *fetcher) fetchBatch(ctx context.Context, want []fsm.Stored) []backlog.Copy {
+func (f *fetcher) fetchBatch(ctx context.Context, order []member.ID, want []fsm.Stored) []backlog.Copy {
 	copies, open := make([]backlog.Copy, len(want)), make([]int, len(want))
 	guesses, gone := make(map[int][]byte), make(map[int]bool)
 	leader := f.raft.LeaderID()
@@ -247,10 +249,11 @@ func (f *fetcher) fetchBatch(ctx context.Context, want []fsm.Stored) []backlog.C
 		}
 		open = slices.DeleteFunc(open, func(i int) bool { return copies[i].Outcome == backlog.Found })
 	}
-	for _, id := range f.sources(leader) {
+	for _, id := range order {
 		consult(id, func(ask []fsm.Stored) ([]copyResponse, error) {
+			begun := time.Now()
 			responses, err := f.ask(ctx, id, ask)
-			f.noteSupply(id, err == nil && allFollow(responses))
+			f.sources.record(id, responses, time.Since(begun))
 			return responses, err
 		})
 	}
@@ -266,42 +269,22 @@ func (f *fetcher) fetchBatch(ctx context.Context, want []fsm.Stored) []backlog.C
 	return copies
 }
 
-func allFollow(responses []copyResponse) bool {
-	return !slices.ContainsFunc(responses, func(r copyResponse) bool { return r.code != copyFollows })
-}
-
-func (f *fetcher) noteSupply(id member.ID, whole bool) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.supplied[id] = whole
-}
-
-// Supplies reports whether a member has the payloads that this node lacks. Its own report is not enough, because a
-// node notices a missing file only when it reads it. So it must also have sent all that this node last asked it for.
-func (r *Repairer) Supplies(id member.ID, v mesh.View) bool {
-	r.fetcher.mu.Lock()
-	defer r.fetcher.mu.Unlock()
-	return reportsAllPayloads(v) && r.fetcher.supplied[id]
+// candidates returns all other members.
+func (f *fetcher) candidates() (all []candidate) {
+	for _, id := range f.raft.Peers() {
+		v, known := f.mesh.View(id)
+		losesResponses := slices.Contains(v.Health.Lossy, f.raft.Self())
+		all = append(all, candidate{id: id, fit: known && reportsAllPayloads(v) && !losesResponses, leads: id == f.raft.LeaderID()})
+	}
+	return all
 }
 
 func reportsAllPayloads(v mesh.View) bool { return !v.Lags() && !v.PartialPayloads }
 
-// sources returns all other members in the order in which to ask them for payloads. Followers that are up
-// to date and have all payloads come first. The leader comes next, because it has other work. The
-// remaining members come last, including those whose large responses would not arrive.
-func (f *fetcher) sources(leader member.ID) []member.ID {
-	rank := func(id member.ID) int {
-		switch v, ok := f.mesh.View(id); {
-		case !ok || !reportsAllPayloads(v) || slices.Contains(v.Health.Lossy, f.raft.Self()):
-			return 2
-		case id == leader:
-			return 1
-		}
-		return 0
-	}
-	ids := f.raft.Peers()
-	slices.SortStableFunc(ids, func(a, b member.ID) int { return cmp.Compare(rank(a), rank(b)) })
-	return ids
+// Supplies reports whether a member has the payloads that this node lacks. Its own report is not enough, because a
+// node notices a missing file only when it reads it. So it must also have sent all that this node last asked it for.
+func (r *Repairer) Supplies(id member.ID, v mesh.View) bool {
+	return reportsAllPayloads(v) && r.fetcher.sources.sentAll(id)
 }
 
 var errUnreachable = errors.New("the member is unreachable")

@@ -61,7 +61,7 @@ func New(cfg Config) *Repairer {
 	r := &Repairer{cfg: cfg, urgent: make(chan struct{}, maxUrgentFetches)}
 	r.fetcher = &fetcher{
 		raft: cfg.Raft, mesh: cfg.Mesh, applied: cfg.Replica.AppliedIndex, spares: r.spares,
-		links: make(map[member.ID]*peer.Link), supplied: make(map[member.ID]bool),
+		links: make(map[member.ID]*peer.Link),
 	}
 	return r
 }

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,14 +10,16 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/cluster"
+	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/snapshot"
 )
 
 const (
 	// recoveryTime is how long each stage of a recovery may take after all faults have ended.
 	recoveryTime = time.Minute
-	// tinySweepTime is how long overdue expiries may take with -tiny-work. An entry then applies one or two
-	// instead of a thousand, and a slow network carries only about ten entries a second.
-	tinySweepTime = 20 * time.Minute
+	// minSweeps is by how many entries' worth the overdue expiries must fall in each recoveryTime that does not end
+	// them. It is one a second, and a slow network carries about ten.
+	minSweeps = int(recoveryTime / time.Second)
 	// stuckTime is how long a follower may be stuck before its leader must stop counting it as healthy.
 	stuckTime = 10 * time.Second
 	// slownessMemory is how long a leader may still give way after it has stopped being slow.
@@ -67,12 +70,40 @@ func (r *run) comeToRest() bool {
 	if r.slowed && !r.wait(slownessMemory) {
 		return false
 	}
-	sweepTime := recoveryTime
-	if r.TinyWork > 0 {
-		sweepTime = tinySweepTime
+	return r.awaitSweeps() && r.eventually(r.converged) && r.require(ruleAccounts, r.balanced)
+}
+
+// awaitSweeps requires that the leader owes the log nothing within recoveryTime. It grants that time again only
+// while the overdue expiries keep falling, because an entry applies a limited number of them.
+func (r *run) awaitSweeps() bool {
+	for {
+		before := r.reference.image()
+		err := r.awaitRecovery(r.reference.idle)
+		if err == nil || r.failure.Load() != nil {
+			return r.failure.Load() == nil
+		}
+		now := time.Now()
+		owed := sweepsUntil(r.reference.image(), now)
+		fallen := sweepsUntil(before, now) - owed
+		if owed == 0 || fallen < minSweeps {
+			r.violate(ruleProgress, "for %v, %v: overdue expiries need %d more entries, which is only %d fewer than before", recoveryTime, err, owed, fallen)
+			return false
+		}
 	}
-	isIdle := r.requireWithin(sweepTime, ruleProgress, r.reference.idle)
-	return isIdle && r.eventually(r.converged) && r.require(ruleAccounts, r.balanced)
+}
+
+// sweepsUntil returns how many empty entries a state needs to apply all expiries that are due at the given time.
+func sweepsUntil(state *fsm.Image, until time.Time) (entries int) {
+	var saved bytes.Buffer
+	check(snapshot.Write(&saved, state))
+	m, err := snapshot.Read(&saved)
+	check(err)
+	for ; ; entries++ {
+		if dueMs, ok := m.NextDueMs(); !ok || dueMs > until.UnixMilli() {
+			return entries
+		}
+		m.Apply(m.AppliedIndex()+1, fsm.Batch{NowMs: until.UnixMilli()})
+	}
 }
 
 // balanced returns an error unless every node's accounts of work under way are 0. What a node fails to give
@@ -132,26 +163,27 @@ func (r *run) inTurn(conditions ...func() error) bool {
 	return true
 }
 
-// require calls condition until it returns nil, and breaks the rule if that takes too long. Meanwhile it restarts
-// the nodes that exit, as a supervisor would.
+// require breaks the rule unless the condition holds within recoveryTime.
 func (r *run) require(broken rule, condition func() error) bool {
-	return r.requireWithin(recoveryTime, broken, condition)
+	err := r.awaitRecovery(condition)
+	if err != nil {
+		r.violate(broken, "%v after all faults ended: %v", recoveryTime, err)
+	}
+	return err == nil
 }
 
-func (r *run) requireWithin(limit time.Duration, broken rule, condition func() error) bool {
-	for end := time.Now().Add(limit); r.failure.Load() == nil; r.wait(100 * time.Millisecond) {
+// awaitRecovery calls condition until it returns nil, for at most recoveryTime, and returns its last error. Meanwhile it
+// restarts the nodes that exit, as a supervisor would.
+func (r *run) awaitRecovery(condition func() error) error {
+	for end := time.Now().Add(recoveryTime); r.failure.Load() == nil; r.wait(100 * time.Millisecond) {
 		for _, m := range r.machines {
 			m.start()
 		}
-		err := condition()
-		if err == nil {
-			return true
-		}
-		if time.Now().After(end) {
-			r.violate(broken, "%v after all faults ended: %v", limit, err)
+		if err := condition(); err == nil || time.Now().After(end) {
+			return err
 		}
 	}
-	return false
+	return errors.New("the run has broken a rule")
 }
 
 // pauseClients stops the clients and operators, and waits until they have finished their current requests,

@@ -183,6 +183,12 @@ func (f *reference) rules() fsm.Version {
 	return f.machine.Rules()
 }
 
+func (f *reference) image() *fsm.Image {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.machine.Image()
+}
+
 // now returns a copy of the model at the true time.
 func (f *reference) now() *model.Model {
 	f.mu.Lock()

@@ -32,7 +32,6 @@ type FaultRule struct {
 	Ended           bool   `json:"ended,omitempty"`         // see [Client.EndFault]
 	Keyed           uint64 `json:"keyed,omitempty"`         // sends that got the fault, and had a deduplication key for every message
 	Keyless         uint64 `json:"keyless,omitempty"`       // native sends that got the fault, and lacked a key
-	IgnoredKeys     uint64 `json:"ignoredKeys,omitempty"`   // those of them with an Idempotency-Key header, which queues ignore
 }
 
 // FaultState is the state of fault injection on a server that was started with --faults.

@@ -85,6 +85,9 @@ func NewEnvelope(group string, attributes map[string]string) (Envelope, error) {
 // Len returns the number of bytes that the envelope adds to a message.
 func (e Envelope) Len() int { return len(e.binary) }
 
+// Fingerprint returns a hash that is equal for equal envelopes.
+func (e Envelope) Fingerprint() Fingerprint { return FingerprintOf(e.binary) }
+
 // Group returns the name of the message's group, or "" if it has none.
 func (e Envelope) Group() string {
 	if label := e.label(); !strings.HasPrefix(label, tenantMark) {

@@ -26,7 +26,7 @@ func sendBatch(c *request) *problem {
 	if p := c.authorizeProvenance(items); p != nil {
 		return p
 	}
-	keyed, trace := false, c.senderTrace()
+	trace := c.senderTrace()
 	for i := range items {
 		if item := &items[i]; item.Err == nil {
 			if p := c.checkSize(&item.Send); p != nil {
@@ -34,10 +34,12 @@ func sendBatch(c *request) *problem {
 				continue
 			}
 			addProvenance(item)
-			item.Trace, keyed = cmp.Or(item.Trace, trace), keyed || item.Keyed
+			item.Trace = cmp.Or(item.Trace, trace)
 		}
 	}
-	c.noteIgnoredKey(keyed)
+	if p := c.keyItems(items); p != nil {
+		return p
+	}
 	b := c.planSends(items)
 	return c.runBatch(b, encoding, func(r *fsm.Result) batch.Result {
 		c.warnIfUngrouped(r)

@@ -29,6 +29,7 @@
 // The handlers are named after their subjects:
 //
 //	send.go, receive.go, settle.go    single messages; batch*.go has the -batch endpoints
+//	idempotency.go                    the deduplication keys that derive from Idempotency-Key
 //	export.go, provenance.go          an exported message, and what only an import may set
 //	wait.go, park.go                  long polls
 //	queues.go, settings.go            queues; coalescing.go has their warnings about coalescing

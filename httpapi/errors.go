@@ -58,7 +58,7 @@ var (
 	problemInvalidToken = &problem{status: 400, kind: "invalid_token",
 		message: "The lease or handle is missing, malformed, of the wrong type, or from another spool or cluster. Nothing was changed. Send the token exactly as you received it, in a header of the same name."}
 	problemDedupDisabled = &problem{status: 400, kind: "dedup_disabled",
-		message: "Deduplication is disabled for this queue, so the message was not stored. Set dedupWindowSeconds on the queue, or send without a deduplication key."}
+		message: "Deduplication is disabled for this queue, so the message was not stored. Set dedupWindowSeconds on the queue, or send without a deduplication key or Idempotency-Key."}
 
 	problemSpoolNotFound = &problem{status: 404, kind: "spool_not_found",
 		message: "The spool does not exist, so nothing was changed. Check its name."}

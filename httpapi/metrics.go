@@ -23,14 +23,13 @@ var latencyBuckets = []float64{.0005, .001, .0025, .005, .01, .025, .05, .1, .25
 
 // requestMetrics counts requests by operation and by outcome, such as "ok" or the kind of an error.
 type requestMetrics struct {
-	requests    *prometheus.CounterVec
-	latency     *prometheus.HistogramVec
-	inFlight    prometheus.Gauge
-	dedupHits   prometheus.Counter
-	ignoredKeys prometheus.Counter
-	backupTime  prometheus.Gauge
-	items       *prometheus.CounterVec
-	common      map[*operation]commonMetrics // not changed after New
+	requests   *prometheus.CounterVec
+	latency    *prometheus.HistogramVec
+	inFlight   prometheus.Gauge
+	dedupHits  prometheus.Counter
+	backupTime prometheus.Gauge
+	items      *prometheus.CounterVec
+	common     map[*operation]commonMetrics // not changed after New
 }
 
 // commonMetrics caches the series that most requests of an operation update.
@@ -58,10 +57,6 @@ func newRequestMetrics(registry *prometheus.Registry) (*requestMetrics, error) {
 			Name: "spoolraft_dedup_hits_total",
 			Help: "Sends at this node that stored nothing because their deduplication key was already known.",
 		}),
-		ignoredKeys: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "spoolraft_http_ignored_idempotency_keys_total",
-			Help: "Send requests with an Idempotency-Key header, which queues ignore, and no deduplication key.",
-		}),
 		backupTime: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "spoolraft_backup_confirmed_timestamp_seconds",
 			Help: "When a backup job last told this node that a backup is stored, in Unix seconds, or 0 if none has since the node started.",
@@ -72,7 +67,7 @@ func newRequestMetrics(registry *prometheus.Registry) (*requestMetrics, error) {
 		}, []string{"operation", "outcome"}),
 		common: make(map[*operation]commonMetrics),
 	}
-	for _, collector := range []prometheus.Collector{m.requests, m.latency, m.inFlight, m.dedupHits, m.ignoredKeys, m.backupTime, m.items} {
+	for _, collector := range []prometheus.Collector{m.requests, m.latency, m.inFlight, m.dedupHits, m.backupTime, m.items} {
 		if err := registry.Register(collector); err != nil {
 			return nil, err
 		}

@@ -4,8 +4,6 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
 )
@@ -133,51 +131,6 @@ func TestDestructiveRequestsAreAudited(t *testing.T) {
 	for i, line := range lines {
 		if !strings.Contains(line, `"msg":"audit"`) || !strings.HasSuffix(line, want[i]) {
 			t.Errorf("%s\nwant %s", line, want[i])
-		}
-	}
-}
-
-func TestIdempotencyKeyIsIgnoredButReported(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var log syncBuffer
-		s, _ := newDeliveryServer(t, `{"dedupWindowSeconds":60}`, withLog(&log))
-		ignored := header{"Idempotency-Key", "order-secret"}
-		warnings := func() int { return strings.Count(log.String(), "use "+headerDedupString) }
-		wantStatus(t, do(s, "POST", testQueue+"/send", "x", append(header{headerDedupString, "k"}, ignored...)...), 201)
-		if warnings() != 0 {
-			t.Error("a send with a deduplication key caused a warning")
-		}
-		wantStatus(t, do(s, "POST", testQueue+"/send", "x", ignored...), 201)
-		wantStatus(t, do(s, "POST", testQueue+"/send", "x", ignored...), 201)
-		first := warnings()
-		time.Sleep(logWindow) // This is virtual time.
-		wantStatus(t, do(s, "POST", batchSendURL, jsonSends([]sentItem{{}}), ignored...), 200)
-		if first != 1 || warnings() != 2 || strings.Contains(log.String(), "order-secret") {
-			t.Errorf("%d and then %d warnings: %s", first, warnings(), log.String())
-		}
-		if page := do(s, "GET", "/metrics", "").Body.String(); !strings.Contains(page, "\nspoolraft_http_ignored_idempotency_keys_total 3\n") {
-			t.Error("the counter is not 3")
-		}
-	})
-}
-
-func TestIgnoredIdempotencyKeyGetsAWarningHeader(t *testing.T) {
-	s, _ := newDeliveryServer(t, "")
-	wantStatus(t, do(s, "PUT", uniqueQueue, `{"dedupWindowSeconds":60,"coalesce":"throttle","deadLetterQueue":"dead"}`), 201)
-	ignored := header{"Idempotency-Key", "order-1"}
-	for name, c := range map[string]struct {
-		target, body string
-		header       header
-		mentions     int
-	}{
-		"no header":  {uniqueQueue + "/send", "x", nil, 0},
-		"with a key": {uniqueQueue + "/send", "x", append(header{headerDedupString, "k"}, ignored...), 0},
-		"a send":     {uniqueQueue + "/send", "x", ignored, 1},
-		"a batch":    {uniqueQueue + "/send-batch", jsonSends([]sentItem{{}, {}}), ignored, 1},
-	} {
-		warning := do(s, "POST", c.target, c.body, c.header...).Header().Get(headerWarning)
-		if strings.Count(warning, "Idempotency-Key") != c.mentions || strings.Count(warning, "cannot coalesce") != 1 {
-			t.Errorf("%s: the warning is %q", name, warning)
 		}
 	}
 }

@@ -869,7 +869,10 @@ paths:
       description: |
         Requires the scope `send`. The body is the payload. If the deduplication key was already used within the queue's window,
         nothing is stored and the response is 200 with the original message's id. A W3C `traceparent` header, or a `Message-Traceparent` that overrides it, is stored with the
-        message. `Idempotency-Key` is ignored.
+        message.
+
+        Without `Spooler-Dedup-String` or `Spooler-Dedup-Hash`, the header `Idempotency-Key` supplies the deduplication key, together with the payload,
+        attributes, group and tenant. The same value with other content is another message. Like any key, it gets 400 `dedup_disabled` if the queue has no window.
 
         Instead of a delay, the header `Spooler-Deliver-At` may give an RFC 3339 time with an offset, up to ten years ahead.
         With the header `Spooler-Priority`, from 0 to 9, the message passes those of its tenant that have a lower priority.
@@ -1369,7 +1372,7 @@ paths:
       description: |
         Requires the scopes `send` and `receive`. The lease is checked first, so a repeat of a successful request stores nothing. It
         gets 200 with `repeatable=true`, and 410 `stale_token` without. If the deduplication key is already known, the response is 409
-        `dedup_claimed` and nothing is acked. As in a send, the header `Spooler-Deliver-At` and the header `Spooler-Priority` are accepted.
+        `dedup_claimed` and nothing is acked. As in a send, the header `Spooler-Deliver-At`, the header `Spooler-Priority` and the header `Idempotency-Key` are accepted.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/leaseToken"
@@ -1428,6 +1431,7 @@ paths:
         Requires the scope `send`. Items are applied in order, except that all items of a group are applied with the group's first. If
         two items have the same deduplication key, the one applied later gets 200 with the other's id. An invalid item fails alone, but
         the later items of its group get 409 `predecessor_failed`. A malformed batch gets 400 as a whole.
+        As in a send, the header `Idempotency-Key` deduplicates each item that has no key of its own. Equal items of one batch are all stored.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/queueName"
@@ -1825,7 +1829,7 @@ paths:
       description: |
         Requires the scope `send`. The body is the payload. If the deduplication key was already used within the topic's window, nothing
         is stored and the response is 200 with the original publish id. A W3C `traceparent` header, or a `Message-Traceparent` that overrides it, is stored with every copy.
-        As in a send, the header `Spooler-Deliver-At` and the header `Spooler-Priority` are accepted.
+        As in a send, the header `Spooler-Deliver-At`, the header `Spooler-Priority` and the header `Idempotency-Key` are accepted.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/topicName"
@@ -3025,7 +3029,7 @@ components:
       description: For a message that has moved, the time of its send.
       schema: { $ref: "#/components/schemas/Time" }
     Warning:
-      description: Why a stored message may not behave as its sender expects, such as a message without a group in a coalescing queue, or an `Idempotency-Key` that was ignored.
+      description: Why a stored message may not behave as its sender expects, such as a message without a group in a coalescing queue.
       schema: { type: string }
     MovedFrom:
       description: Where the message failed before it was dead-lettered or moved, as the JSON of an `Origin`.

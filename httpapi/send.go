@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"log/slog"
 	"net/http"
 	"strconv"
 
@@ -29,7 +28,9 @@ func (c *request) store(command *fsm.Command) *problem {
 	if p := c.checkSize(&c.send); p != nil {
 		return p
 	}
-	c.noteIgnoredKey(c.send.Keyed)
+	if p := c.keySend(); p != nil {
+		return p
+	}
 	if c.query.handle && !c.loadSealer() {
 		return problemNoState
 	}
@@ -73,25 +74,6 @@ func (c *request) checkSize(s *input.Send) *problem {
 		return problemTooLarge("payload, together with its attributes and group,", limit)
 	default:
 		return problemTooLarge("payload", limit)
-	}
-}
-
-// noteIgnoredKey counts, logs and warns of a send that has an Idempotency-Key header but no deduplication key. The
-// server ignores that header, because existing programs may already send it. Using it as a key could drop
-// their messages as duplicates, and rejecting it would break those programs.
-func (c *request) noteIgnoredKey(keyed bool) {
-	if keyed || c.r.Header["Idempotency-Key"] == nil {
-		return
-	}
-	c.s.metrics.ignoredKeys.Inc()
-	c.warn("The header Idempotency-Key was ignored, so a retry can store the message again. Send the key as Spooler-Dedup-String, or as dedupString in a batch.")
-	if c.s.ignoredKeys.count("") == 1 {
-		target := slog.String("queue", c.queue)
-		if c.topic != "" {
-			target = slog.String("topic", c.topic)
-		}
-		c.s.logger.Warn("queues ignore the Idempotency-Key header, so retries can create duplicates; use Spooler-Dedup-String, or dedupString in a batch",
-			"requestId", c.id, "operation", c.op.name, "spool", c.spool, target)
 	}
 }
 

@@ -112,8 +112,8 @@ type Server struct {
 
 	deadlines deadlines
 
-	ignoredKeys, rejectedAudits logCounter
-	connectionLog               *log.Logger
+	rejectedAudits logCounter
+	connectionLog  *log.Logger
 
 	requestPrefix string
 	requestCount  atomic.Uint64

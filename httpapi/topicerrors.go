@@ -8,7 +8,7 @@ import (
 
 var (
 	problemTopicDedupDisabled = &problem{status: 400, kind: "dedup_disabled",
-		message: "Deduplication is disabled for this topic, so the message was not published. Set dedupWindowSeconds on the topic, or publish without a deduplication key."}
+		message: "Deduplication is disabled for this topic, so the message was not published. Set dedupWindowSeconds on the topic, or publish without a deduplication key or Idempotency-Key."}
 	problemSubscriptionNotFound = &problem{status: 404, kind: "subscription_not_found",
 		message: "The queue is not subscribed to this topic, so nothing was changed. Get the topic to see its subscriptions."}
 	problemTopicExists = &problem{status: 409, kind: "topic_exists",

@@ -2,7 +2,6 @@ package main
 
 import (
 	"net"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -170,28 +169,6 @@ func TestDevCreatesQueuesFromFiles(t *testing.T) {
 		if !regexp.MustCompile(warning).MatchString(p.stderr.String()) {
 			t.Errorf("with maxRetries %s in the file, dev printed %q", retries, p.stderr)
 		}
-	}
-}
-
-func TestDevWarnsOfAnIgnoredIdempotencyKey(t *testing.T) {
-	needsProcesses(t)
-	t.Parallel()
-	p := devStarted(t, nil)
-	address := nodeLine.FindStringSubmatch(p.stdout.String())[1]
-	request, err := http.NewRequestWithContext(t.Context(), "POST", address+"/v1/spools/default/queues/orders/send", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	request.Header.Set("Authorization", "Bearer dev")
-	request.Header.Set("Idempotency-Key", "order-1")
-	response, err := http.DefaultClient.Do(request)
-	if err != nil {
-		t.Fatal(err)
-	}
-	response.Body.Close()
-	p.signal(syscall.SIGTERM)
-	if printed := p.stderr.String(); strings.Count(printed, "\n") != 1 || !strings.Contains(printed, "Idempotency-Key") {
-		t.Errorf("dev printed %q", printed)
 	}
 }
 

@@ -124,11 +124,25 @@ func TestFaultsTestPassesACorrectProducer(t *testing.T) {
 	}
 }
 
+func TestFaultsTestPassesCurlWithAnIdempotencyKey(t *testing.T) {
+	tr := newTrial(t)
+	tr.writeOrders(2)
+	const producer = `while read -r order; do
+		"$0" -fs --max-time 2 --retry 15 --retry-delay 1 --retry-all-errors "$SPOOLER_SEND_URL" \
+			-H "Authorization: Bearer $SPOOLER_KEY" -H "Idempotency-Key: \"$order\"" -d "$order" || exit
+	done`
+	args := []string{"faults", "test", "--json", "--sent", tr.sent, "--case", "drop,409,500", "--", "sh", "-c", producer, testtool.Need(t, testtool.Curl)}
+	for _, c := range tr.report(args, true) {
+		if c.Outcome != "passed" || c.Stored != 2 || c.Injected == 0 {
+			t.Errorf("%+v", c)
+		}
+	}
+}
+
 func TestFaultsTestNamesEachMistake(t *testing.T) {
 	for _, tt := range []struct{ producer, flags, outcome, mistake string }{
 		{"no-key", "--case drop", "repeated", "no deduplication key"},
 		{"key-per-attempt", "--case drop", "repeated", "a new key for each attempt"},
-		{"wrong-header", "--case drop", "repeated", "Spooler-Dedup-String"},
 		{"-gzip no-key", "--case drop --decode gunzip", "repeated", "no deduplication key"},
 		{"lost-connection-is-success", "--case reset", "lost", "treated as success"},
 		{"gives-up", "--case refuse", "error", "does not fail over, or gives up too soon"},

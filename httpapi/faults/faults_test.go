@@ -308,6 +308,16 @@ func TestALostReceiveKeepsItsLease(t *testing.T) {
 	}
 }
 
+func TestRulesTakeAnIdempotencyKeyForTheKeyOfASingleSend(t *testing.T) {
+	s := newServer(t)
+	s.add(`{"fault":"409","firstOfKey":1}`)
+	for _, key := range []string{"a", "b"} {
+		s.mustCall("POST", sendPath+"-batch", `{"items":[{"payload":"x"}]}`, 200, "Idempotency-Key", key)
+		s.mustCall("POST", sendPath, "x", 409, "Idempotency-Key", key)
+		s.mustCall("POST", sendPath, "x", 201, "Idempotency-Key", key)
+	}
+}
+
 func TestARuleCountsTheKeysOfItsSends(t *testing.T) {
 	const keyed, keyless = `{"payload":"a","dedupString":"k"}`, `{"payload":"b"}`
 	for _, tt := range []struct {
@@ -317,7 +327,8 @@ func TestARuleCountsTheKeysOfItsSends(t *testing.T) {
 	}{
 		{sendPath, "x", nil, keyCounts{Keyless: 1}},
 		{sendPath, "x", []string{"Spooler-Dedup-String", "k", "Idempotency-Key", "k"}, keyCounts{Keyed: 1}},
-		{sendPath, "x", []string{"Idempotency-Key", "k"}, keyCounts{Keyless: 1, IgnoredKeys: 1}},
+		{sendPath, "x", []string{"Idempotency-Key", "k"}, keyCounts{Keyed: 1}},
+		{sendPath + "-batch", `{"items":[` + keyless + `]}`, []string{"Idempotency-Key", "k"}, keyCounts{Keyed: 1}},
 		{sendPath + "-batch", `{"items":[` + keyed + `]}`, nil, keyCounts{Keyed: 1}},
 		{sendPath + "-batch", `{"items":[` + keyed + "," + keyless + `]}`, nil, keyCounts{Keyless: 1}},
 		{"/v1/spools/default/queues/orders/recv", "", nil, keyCounts{}},

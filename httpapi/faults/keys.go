@@ -4,9 +4,8 @@ import "github.com/spoolraft/spoolraft/httpapi/internal/batch"
 
 // keyCounts says which deduplication keys the sends had that got a rule's fault.
 type keyCounts struct {
-	Keyed       uint64 `json:"keyed,omitempty"`       // requests with a key for every message
-	Keyless     uint64 `json:"keyless,omitempty"`     // requests that lacked a key
-	IgnoredKeys uint64 `json:"ignoredKeys,omitempty"` // those of them with an Idempotency-Key header
+	Keyed   uint64 `json:"keyed,omitempty"`   // requests with a key for every message
+	Keyless uint64 `json:"keyless,omitempty"` // requests that lacked a key
 }
 
 // count adds a request. An SQS request is never keyless, because its queue or its SDK may deduplicate it.
@@ -21,9 +20,6 @@ func (c *keyCounts) count(t target) {
 		c.Keyed++
 	default:
 		c.Keyless++
-		if t.hasIdempotencyKey {
-			c.IgnoredKeys++
-		}
 	}
 }
 
@@ -31,6 +27,9 @@ func (c *keyCounts) count(t target) {
 func (t target) hasKeys() bool {
 	if !t.operation.sendsBatch() {
 		return t.key != ""
+	}
+	if t.idempotencyKey != "" {
+		return true
 	}
 	items, err := batch.ForContentType(t.contentType).DecodeSends(string(t.body))
 	for _, item := range items {

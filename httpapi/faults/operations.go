@@ -1,6 +1,7 @@
 package faults
 
 import (
+	"cmp"
 	"net/http"
 	"net/url"
 	"strings"
@@ -107,7 +108,7 @@ type target struct {
 	key       string // the deduplication key, if there is one
 	attempts  []attempt
 
-	hasIdempotencyKey bool // whether the request has that header, which queues ignore
+	idempotencyKey string // the header Idempotency-Key, which also covers the items of a batch
 
 	contentType []string  // of a native request
 	body        []byte    // of a native request
@@ -130,7 +131,10 @@ func targetOf(r *http.Request) target {
 		}
 		// Concatenating the two headers gives the key, because a valid request has at most one of them.
 		t := target{operation: op, key: r.Header.Get("Spooler-Dedup-String") + r.Header.Get("Spooler-Dedup-Hash")}
-		t.hasIdempotencyKey = r.Header["Idempotency-Key"] != nil
+		t.idempotencyKey = r.Header.Get("Idempotency-Key")
+		if op.keyed() {
+			t.key = cmp.Or(t.key, t.idempotencyKey)
+		}
 		t.spool, t.queue, t.topic = names[":spool"], names[":queue"], names[":topic"]
 		if op.name == "ack_and_send" {
 			t.queue, t.topic = r.Header.Get(headerQueue), r.Header.Get(headerTopic)

@@ -171,9 +171,8 @@ type sharedRule struct {
 	HiddenSuccesses uint64   `json:"hiddenSuccesses"`
 	Nodes           []string `json:"nodes"`
 	// These replace those of FaultRule too, which has the counts of the first node.
-	Keyed       uint64 `json:"keyed,omitempty"`
-	Keyless     uint64 `json:"keyless,omitempty"`
-	IgnoredKeys uint64 `json:"ignoredKeys,omitempty"`
+	Keyed   uint64 `json:"keyed,omitempty"`
+	Keyless uint64 `json:"keyless,omitempty"`
 
 	left uint64 // how many more faults the nodes may inject, if the rule has a count
 }
@@ -184,7 +183,6 @@ func (r *sharedRule) include(f client.FaultRule, address string) {
 	r.HiddenSuccesses += f.HiddenSuccesses
 	r.Keyed += f.Keyed
 	r.Keyless += f.Keyless
-	r.IgnoredKeys += f.IgnoredKeys
 	r.LongestWaitMs = max(r.LongestWaitMs, f.LongestWaitMs)
 	r.Ended = r.Ended && f.Ended
 	r.Nodes = append(r.Nodes, address)
@@ -213,7 +211,7 @@ func (s faultSet) rules() []*sharedRule {
 func sameRule(a, b client.FaultRule) bool {
 	settings := func(f client.FaultRule) client.FaultRule {
 		f.Seed, f.Matched, f.Injected, f.HiddenSuccesses, f.LongestWaitMs, f.Ended = nil, 0, 0, 0, 0, false
-		f.Keyed, f.Keyless, f.IgnoredKeys = 0, 0, 0
+		f.Keyed, f.Keyless = 0, 0
 		return f
 	}
 	return settings(a) == settings(b) && seedOf(a) == seedOf(b)

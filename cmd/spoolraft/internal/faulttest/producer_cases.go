@@ -59,8 +59,7 @@ const (
 const (
 	mistakeNoKey     = "There is no deduplication key, or a new key for each attempt."
 	mistakeKeyless   = "There is no deduplication key, so a retry is a new message."
-	mistakeNewKey    = "There is a new key for each attempt. Choose the key once, outside every loop."
-	mistakeHeader    = "Send the key as Spooler-Dedup-String, or as dedupString in a batch."
+	mistakeNewKey    = "There is a new key for each attempt. Choose the key once, outside every loop. With Idempotency-Key, build the payload there too."
 	mistakeNoTimeout = "There is no timeout, or a longer one than --attempt-timeout, so one send blocks the rest."
 	mistakeHang      = "The producer neither stores anything nor exits. It may retry without end at a node or with a request that cannot succeed."
 	mistakeChanged   = "A payload differs from its line. Send each line as one message, either unchanged or inside JSON or base64. For any other format, use --decode."

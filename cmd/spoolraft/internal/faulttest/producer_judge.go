@@ -82,8 +82,6 @@ func seen(v Verdict, outcome string) string {
 	switch {
 	case outcome == outcomeChanged:
 		return v.change
-	case v.ignoredKeys > 0:
-		return "The cluster saw the header Idempotency-Key, which queues ignore, and no deduplication key."
 	case dependsOnKeys && v.keyless > 0:
 		return "The cluster saw sends without a deduplication key."
 	case outcome == outcomeRepeated && v.keyed > 0:
@@ -95,8 +93,6 @@ func seen(v Verdict, outcome string) string {
 // repeatMistake explains a repeat. It names both causes only if the cluster cannot tell, as with SQS.
 func (c producerCase) repeatMistake(v Verdict) string {
 	switch {
-	case v.ignoredKeys > 0:
-		return mistakeHeader
 	case v.keyless > 0:
 		return mistakeKeyless
 	case v.keyed > 0:
@@ -107,10 +103,7 @@ func (c producerCase) repeatMistake(v Verdict) string {
 
 // keyAdvice returns what a producer that gave up must do about its keys before it retries more.
 func keyAdvice(v Verdict) string {
-	switch {
-	case v.ignoredKeys > 0:
-		return " " + mistakeHeader
-	case v.keyless > 0:
+	if v.keyless > 0 {
 		return hintKey
 	}
 	return ""

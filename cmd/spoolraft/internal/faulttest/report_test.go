@@ -86,8 +86,8 @@ func TestAdviceFollowsTheKeysThatTheClusterSaw(t *testing.T) {
 				if got := advice(Verdict{keyed: 1}); strings.Contains(got, "no deduplication key") || strings.Contains(got, hintKey) {
 					t.Errorf("a producer with keys reads: %s", got)
 				}
-				if got := advice(Verdict{keyless: 1, ignoredKeys: 1}); !strings.Contains(got, "Idempotency-Key") || strings.Contains(got, hintKey) {
-					t.Errorf("a producer with the wrong header reads: %s", got)
+				if got := advice(Verdict{keyless: 1}); repeats > 0 && !strings.Contains(got, mistakeKeyless) {
+					t.Errorf("a producer without keys reads: %s", got)
 				}
 			}
 		}

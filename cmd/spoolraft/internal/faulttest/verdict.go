@@ -19,8 +19,8 @@ type Verdict struct {
 	HiddenSuccesses uint64   `json:"hiddenSuccesses"`
 	LongestWaitMs   int64    `json:"longestWaitMs"` // the longest injected delay that the client of a send waited through without giving up
 
-	keyed, keyless, ignoredKeys uint64 // see [client.FaultRule]
-	change                      string // where the first unexpected payload differs from its line
+	keyed, keyless uint64 // see [client.FaultRule]
+	change         string // where the first unexpected payload differs from its line
 }
 
 // Compare records in v which of the sent payloads were lost or stored too often, and which of the stored
@@ -66,7 +66,6 @@ func (v *Verdict) Count(rule client.FaultRule) {
 func (v *Verdict) countKeys(rule client.FaultRule) {
 	v.keyed += rule.Keyed
 	v.keyless += rule.Keyless
-	v.ignoredKeys += rule.IgnoredKeys
 }
 
 func blank(text string) bool { return strings.TrimSpace(text) == "" }

@@ -148,9 +148,7 @@ func try(key, line string) (status int, body []byte, err error) {
 		log.Fatal(err)
 	}
 	req.Header.Set("Authorization", "Bearer "+os.Getenv("SPOOLER_KEY"))
-	if makes("wrong-header") {
-		req.Header.Set("Idempotency-Key", key)
-	} else if key != "" {
+	if key != "" {
 		req.Header.Set("Spooler-Dedup-String", key)
 	}
 	res, err := (&http.Client{Timeout: *timeout}).Do(req)

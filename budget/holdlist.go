@@ -4,7 +4,6 @@ package budget
 type holdList struct{ oldest, newest *Hold }
 
 func (l *holdList) push(h *Hold) {
-	h.listed = true
 	h.older = l.newest
 	if l.newest == nil {
 		l.oldest = h
@@ -25,7 +24,6 @@ func (l *holdList) remove(h *Hold) {
 	} else {
 		h.newer.older = h.older
 	}
-	h.listed = false
 	h.older = nil
 	h.newer = nil
 }

@@ -14,8 +14,6 @@ const (
 	newcomersPart = 16
 	// leavingPart is the part of the assured memory above which [Memory.AwaitLeavers] waits.
 	leavingPart = 8
-	// borrowedPercent is the percentage of the keys' limit up to which [Hold.Borrow] succeeds.
-	borrowedPercent = 90
 	// candidates is the number of an owner's oldest holds among which the largest is revoked.
 	candidates = 8
 )
@@ -28,7 +26,6 @@ type ledger struct {
 	strangers, keys side
 	assured         int64
 	newcomers       int64
-	waiting         int64 // what the keys hold for requests that only wait
 	heldAtResize    int64 // what the keys held after the last call of resize
 	strained        bool  // whether memory was borrowed or short since the last call of resize
 
@@ -40,6 +37,7 @@ type ledger struct {
 type side struct {
 	limit   int64
 	held    int64
+	waiting int64 // the part of held for requests that only wait
 	holders map[uint64]*holder
 	spare   *holder // an empty one, because most requests are their owner's only one on the side of the strangers
 }
@@ -54,187 +52,11 @@ type holder struct {
 	revocable holdList
 }
 
-// Hold is the memory of one request in progress. It belongs to the client's address until [Hold.Claim] gives it to
-// a key, and may be revoked at any time until then. Afterwards it is revoked only while the request waits.
-// Its methods are safe for concurrent use. A nil Hold counts nothing, and is never refused.
-type Hold struct {
-	ledger  *ledger
-	address uint64
-	client  Client
-
-	bytes        int64
-	side         *side // nil once the hold has been released, or its client has been interrupted
-	holder       *holder
-	listed       bool  // whether the hold is in holder.revocable
-	older, newer *Hold // its neighbors there
-	waiter       Client
-	working      bool
-	revoked      bool
-	leaving      bool
-}
-
 func newLedger(limit int64) *ledger {
 	l := &ledger{assured: limit / assuredPart, newcomers: limit / newcomersPart}
 	l.strangers = side{limit: l.assured, holders: make(map[uint64]*holder)}
 	l.keys = side{limit: l.assured, holders: make(map[uint64]*holder)}
 	return l
-}
-
-// Hold counts the memory of a request whose key is not known yet. It always succeeds, because older holds give way.
-// If this one has to give way in turn, the client is interrupted. That call must not block.
-func (m *Memory) Hold(address uint64, bytes int64, client Client) *Hold {
-	if m == nil {
-		return nil
-	}
-	h := new(Hold)
-	m.Begin(h, address, bytes, client)
-	return h
-}
-
-// Begin is like [Memory.Hold] for a caller that has allocated the Hold itself. The Memory must not be nil.
-func (m *Memory) Begin(h *Hold, address uint64, bytes int64, client Client) {
-	l := m.ledger
-	*h = Hold{ledger: l, address: address, client: client, bytes: bytes}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.addStranger(h)
-}
-
-// Claim gives the hold to a key, and reports whether there is room for it. Otherwise the caller must reject the
-// request. A hold keeps its first key.
-func (h *Hold) Claim(key uint64) bool {
-	if h == nil {
-		return true
-	}
-	l := h.ledger
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if h.side == &l.keys {
-		return true
-	}
-	if h.side != &l.strangers || h.revoked {
-		return false
-	}
-	h.leave()
-	if !l.admits(key, h.bytes) {
-		l.addStranger(h)
-		return false
-	}
-	h.enter(&l.keys, key)
-	return true
-}
-
-// Grow adds bytes that the request is about to take, and reports whether there is room for them.
-func (h *Hold) Grow(bytes int64) bool {
-	if h == nil {
-		return true
-	}
-	l := h.ledger
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if h.side == &l.keys && !l.admits(h.holder.owner, bytes) {
-		return false
-	}
-	h.add(bytes)
-	return h.side != nil
-}
-
-// Proceed is like [Hold.Grow] for bytes that every admitted request will take. They may exceed the keys' limit by
-// the newcomers' part. If even that is taken, the request counts as a stranger's, and the caller must reject it.
-func (h *Hold) Proceed(bytes int64) bool {
-	l := h.ledger
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	refused := false
-	if h.side == &l.keys {
-		l.endWaits(bytes)
-		fits := l.keys.held+bytes <= l.keys.limit+l.newcomers
-		refused = !fits && !l.holdsLittle(h.holder.owner, bytes)
-	}
-	if refused {
-		h.leave()
-		l.addStranger(h)
-	}
-	h.add(bytes)
-	return !refused
-}
-
-// Borrow is like [Hold.Grow] for a request that has another way to get the bytes. It succeeds only while so much is free
-// that no other request is refused for them.
-func (h *Hold) Borrow(bytes int64) bool {
-	if h == nil {
-		return true
-	}
-	l := h.ledger
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	fits := l.keys.held+bytes <= l.keys.limit
-	leavesRoom := l.keys.held-l.waiting+bytes <= l.keys.limit/100*borrowedPercent
-	if h.side != &l.keys || !fits || !leavesRoom {
-		return false
-	}
-	h.add(bytes)
-	return true
-}
-
-// Add counts bytes that cannot be refused, or gives some back if the number is negative.
-func (h *Hold) Add(bytes int64) {
-	if h == nil || bytes == 0 {
-		return
-	}
-	h.ledger.mu.Lock()
-	defer h.ledger.mu.Unlock()
-	h.add(bytes)
-}
-
-// BeginWait declares that the request only waits, and loses nothing if it ends now. Until [Hold.EndWait], the
-// waiter may be interrupted to make room for another request, or at once if there is none. That call must not block.
-func (h *Hold) BeginWait(waiter Client) {
-	if h == nil {
-		return
-	}
-	l := h.ledger
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if h.side != &l.keys {
-		return
-	}
-	h.waiter = waiter
-	if !l.keepsWait(h.holder) {
-		l.revoke(h)
-		return
-	}
-	h.endWork()
-	h.addWaiting(h.bytes)
-	h.holder.revocable.push(h)
-}
-
-// EndWait reports whether the hold was revoked, in which case the caller must end the request.
-func (h *Hold) EndWait() (revoked bool) {
-	if h == nil {
-		return false
-	}
-	l := h.ledger
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if h.side == &l.keys {
-		h.protect()
-	}
-	return h.revoked
-}
-
-// Release gives the memory back. Nobody is interrupted afterwards.
-func (h *Hold) Release() {
-	if h == nil {
-		return
-	}
-	h.ledger.mu.Lock()
-	defer h.ledger.mu.Unlock()
-	h.leave()
-	if h.leaving {
-		h.leaving = false
-		h.ledger.addLeaving(-h.bytes)
-	}
 }
 
 // AwaitLeavers waits, for at most the timeout, while much memory is still in use by clients that have been cut off.
@@ -254,11 +76,19 @@ func (m *Memory) AwaitLeavers(cut <-chan struct{}, timeout time.Duration) {
 	}
 }
 
-// held returns the bytes of all holds.
-func (l *ledger) held() int64 {
+// Totals holds every sum of a [Memory]'s holds. All are zero while no request is in progress.
+type Totals struct {
+	Strangers, Keys  int64 // the bytes of the requests without and with a key
+	Waiting, Leaving int64 // the bytes of the keys' long polls, and of the clients that were cut off
+	Owners           int
+}
+
+// Totals returns the sums of the current holds.
+func (m *Memory) Totals() Totals {
+	l := m.ledger
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.strangers.held + l.keys.held
+	return Totals{l.strangers.held, l.keys.held, l.keys.waiting, l.leaving, len(l.strangers.holders) + len(l.keys.holders)}
 }
 
 // loan describes what the keys hold beyond the assured bytes.
@@ -276,7 +106,7 @@ func (l *ledger) resize(free, most int64) loan {
 	defer l.mu.Unlock()
 	low := min(l.heldAtResize, l.keys.held)
 	high := max(l.heldAtResize, l.keys.held)
-	before := loan{bytes: max(high-l.assured, 0), waiting: l.waiting, strained: l.strained}
+	before := loan{bytes: max(high-l.assured, 0), waiting: l.keys.waiting, strained: l.strained}
 	l.strained = l.keys.held > l.assured
 	fitting := min(max(l.keys.limit, low+free), high+free)
 	l.keys.limit = max(min(fitting, most), l.assured)
@@ -319,20 +149,11 @@ func (l *ledger) endWaits(bytes int64) {
 	}
 }
 
-// revoke ends a waiting request. It counts as a stranger's until it has responded, so that a client which does not
-// read the response is cut off.
+// revoke ends a waiting request.
 func (l *ledger) revoke(h *Hold) {
-	h.leave()
-	h.revoked = true
-	h.waiter.Interrupt()
-	l.addStranger(h)
-}
-
-// addStranger counts a hold for its address, after it has cut off other clients without a key to make room.
-func (l *ledger) addStranger(h *Hold) {
 	l.cutStrangers(h.bytes)
-	h.enter(&l.strangers, h.address)
-	h.holder.revocable.push(h)
+	h.become(revoked)
+	h.waiter.Interrupt()
 }
 
 // cutStrangers cuts off clients without a key until the others have room for the bytes. They may use half of what
@@ -340,10 +161,8 @@ func (l *ledger) addStranger(h *Hold) {
 func (l *ledger) cutStrangers(bytes int64) {
 	l.strangers.limit = max((l.keys.limit-l.keys.held)/2, l.assured)
 	for other := l.strangers.surplus(bytes); other != nil; other = l.strangers.surplus(bytes) {
-		other.leave()
+		other.become(cutOff)
 		l.strained = true
-		other.leaving = true
-		l.addLeaving(other.bytes)
 		other.client.Interrupt()
 	}
 }
@@ -390,39 +209,27 @@ func (o *holder) leastNeeded() *Hold {
 	return found
 }
 
-func (h *Hold) add(bytes int64) {
-	l := h.ledger
-	switch h.side {
-	case &l.strangers:
-		h.leave()
-		h.bytes += bytes
-		l.addStranger(h)
-	case &l.keys:
-		h.bytes += bytes
-		h.holder.held += bytes
-		l.keys.held += bytes
-		if h.listed {
-			h.addWaiting(bytes)
-		}
+// sideOf returns the side on which the holds of a state count, or nil.
+func (l *ledger) sideOf(state holdState) *side {
+	switch {
+	case state.ofKey():
+		return &l.keys
+	case state.ofAddress():
+		return &l.strangers
+	default:
+		return nil
 	}
 }
 
-func (h *Hold) addWaiting(bytes int64) {
-	h.ledger.waiting += bytes
-	h.holder.waiting += bytes
-}
-
-func (h *Hold) enter(s *side, owner uint64) {
+// enter returns the holder of an owner that gains a hold.
+func (s *side) enter(owner uint64) *holder {
 	o := s.holders[owner]
 	if o == nil {
 		o = s.newHolder(owner)
 		s.holders[owner] = o
 	}
 	o.holds++
-	o.held += h.bytes
-	s.held += h.bytes
-	h.side = s
-	h.holder = o
+	return o
 }
 
 func (s *side) newHolder(owner uint64) *holder {
@@ -435,29 +242,11 @@ func (s *side) newHolder(owner uint64) *holder {
 	return o
 }
 
-func (h *Hold) leave() {
-	if h.side == nil {
-		return
-	}
-	h.protect()
-	h.endWork()
-	h.side.held -= h.bytes
-	h.holder.held -= h.bytes
-	h.holder.holds--
-	if h.holder.holds == 0 {
-		delete(h.side.holders, h.holder.owner)
-		h.side.spare = h.holder
-	}
-	h.side = nil
-	h.holder = nil
-}
-
-// protect keeps the hold from being revoked.
-func (h *Hold) protect() {
-	if h.listed && h.side == &h.ledger.keys {
-		h.addWaiting(-h.bytes)
-	}
-	if h.listed {
-		h.holder.revocable.remove(h)
+// leave forgets a holder if it has lost its last hold.
+func (s *side) leave(o *holder) {
+	o.holds--
+	if o.holds == 0 {
+		delete(s.holders, o.owner)
+		s.spare = o
 	}
 }

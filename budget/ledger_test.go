@@ -21,8 +21,8 @@ type interruptions int
 func (n *interruptions) Interrupt() { *n++ }
 
 func begin(m *Memory, address uint64, bytes int64) *holdingRequest {
-	r := &holdingRequest{bytes: bytes}
-	r.hold = m.Hold(address, bytes, &r.cut)
+	r := &holdingRequest{hold: new(Hold), bytes: bytes}
+	m.Begin(r.hold, address, bytes, &r.cut)
 	return r
 }
 
@@ -127,7 +127,7 @@ func TestAKeyWithLongPollsIsServedBesideACrowd(t *testing.T) {
 	for begin(m, 0, 1000).hold.Claim(2) {
 	}
 	send := begin(m, 1, 1000)
-	if !send.hold.Claim(1) || !send.hold.Proceed(1000) || stillWaiting(polls) != len(polls) {
+	if !send.hold.Claim(1) || !send.hold.Grow(1000) || stillWaiting(polls) != len(polls) {
 		t.Errorf("the send was refused, or it ended a poll: %d still wait", stillWaiting(polls))
 	}
 	send.hold.Release()
@@ -188,8 +188,8 @@ func TestGeneratedHoldsKeepTheRules(t *testing.T) {
 		for _, r := range open {
 			r.hold.Release()
 		}
-		if l := m.ledger; l.held() != 0 || l.waiting != 0 || l.leaving != 0 || len(l.keys.holders)+len(l.strangers.holders) != 0 {
-			t.Fatalf("seed %d: something remains after every request has ended", seed)
+		if left := m.Totals(); left != (Totals{}) {
+			t.Fatalf("seed %d: %+v remains after every request has ended", seed, left)
 		}
 	}
 }
@@ -204,30 +204,34 @@ func step(dice *rand.Rand, r *holdingRequest, keys uint64) {
 	case dice.IntN(2) == 0:
 		r.hold.BeginWait(&r.woken)
 		r.waiting = true
+	case dice.IntN(3) == 0:
+		r.hold.BeginWork()
+	case dice.IntN(3) == 0:
+		r.hold.EndWork()
 	case r.hold.Grow(500):
 		r.bytes += 500
 	}
 }
 
-func TestAdmittedRequestsProceedOnlyWithinTheLimit(t *testing.T) {
+func TestAdmittedRequestsGrowOnlyWithinTheLimit(t *testing.T) {
 	m := New(800_000, func() int64 { return 0 })
 	var admitted []*holdingRequest
 	for r := begin(m, 0, 1000); r.hold.Claim(1); r = begin(m, 0, 1000) {
 		admitted = append(admitted, r)
 	}
-	proceeded := 0
+	grown := 0
 	for _, r := range admitted {
-		if r.hold.Proceed(1000) {
-			proceeded++
+		if r.hold.Grow(1000) {
+			grown++
+		} else {
+			r.hold.Release()
 		}
 	}
-	keys := m.ledger.keys
-	most := keys.limit + m.ledger.newcomers
-	if int64(len(admitted)) != keys.limit/1000 || keys.held > most || int64(proceeded) != most/2000 {
-		t.Errorf("%d of %d requests proceeded, and hold %d of %d bytes", proceeded, len(admitted), keys.held, most)
+	if keys := m.ledger.keys; keys.held > keys.limit || grown != len(admitted)/2 {
+		t.Errorf("%d of %d requests have grown, and hold %d of %d bytes", grown, len(admitted), keys.held, keys.limit)
 	}
 	other := begin(m, 1, 1000)
-	if !other.hold.Claim(2) || !other.hold.Proceed(1000) {
+	if !other.hold.Claim(2) || !other.hold.Grow(1000) {
 		t.Error("another key's request was refused")
 	}
 }
@@ -260,7 +264,8 @@ func TestLongPollsLeaveRoomToBorrow(t *testing.T) {
 	polls := beginPolls(t, m, 1, 400)
 	r := begin(m, 0, 1000)
 	r.hold.Claim(2)
-	if fitting, beyond := r.hold.Borrow(100_000), r.hold.Borrow(100_000); !fitting || beyond || stillWaiting(polls) != len(polls) {
+	fitting := r.hold.HasSpare(100_000, 90) && r.hold.Grow(100_000)
+	if beyond := r.hold.HasSpare(100_000, 90); !fitting || beyond || stillWaiting(polls) != len(polls) {
 		t.Errorf("free memory is lent: %v; more is lent: %v; %d polls still wait", fitting, beyond, stillWaiting(polls))
 	}
 }

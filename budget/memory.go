@@ -141,9 +141,10 @@ func (m *Memory) Clients() int64 {
 	if m == nil {
 		return 0
 	}
+	holds := m.Totals()
+	total := holds.Strangers + holds.Keys
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	total := m.ledger.held()
 	for _, bytes := range m.clients {
 		total += bytes()
 	}

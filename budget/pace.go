@@ -13,38 +13,6 @@ const (
 	maxPacePause = 250 * time.Millisecond
 )
 
-// BeginWork declares that the request needs nothing more from its client, so that it also makes progress while
-// [Memory.Pace] waits. That lasts until the request ends, waits, or calls [Hold.EndWork].
-func (h *Hold) BeginWork() {
-	if h == nil {
-		return
-	}
-	h.ledger.mu.Lock()
-	defer h.ledger.mu.Unlock()
-	if h.side == &h.ledger.keys && !h.working {
-		h.working = true
-		h.holder.working++
-	}
-}
-
-// EndWork declares that the request depends on its client again.
-func (h *Hold) EndWork() {
-	if h == nil {
-		return
-	}
-	h.ledger.mu.Lock()
-	defer h.ledger.mu.Unlock()
-	h.endWork()
-}
-
-// endWork needs the ledger's lock.
-func (h *Hold) endWork() {
-	if h.working {
-		h.working = false
-		h.holder.working--
-	}
-}
-
 // Pace pauses a caller that is about to start more of a key's requests, while that key has too many and some of them
 // are at work. It pauses for one step even if none is, because the newest may not have got that far.
 func (m *Memory) Pace(key uint64) {
@@ -53,8 +21,8 @@ func (m *Memory) Pace(key uint64) {
 	}
 	runtime.Gosched() // The requests that were read before count only once their goroutines have run.
 	for paused := time.Duration(0); paused < maxPacePause; paused += paceStep {
-		tooMany, working := m.ledger.load(key)
-		pauseHelps := working || paused == 0
+		tooMany, atWork := m.ledger.load(key)
+		pauseHelps := atWork || paused == 0
 		if !tooMany || !pauseHelps {
 			return
 		}
@@ -64,7 +32,7 @@ func (m *Memory) Pace(key uint64) {
 
 // load reports whether the requests that do not merely wait hold half of the keys' limit, and a key has at least an equal
 // share of that. It also reports whether one of the key's requests is at work.
-func (l *ledger) load(key uint64) (tooMany, working bool) {
+func (l *ledger) load(key uint64) (tooMany, atWork bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	own := l.keys.holders[key]
@@ -72,7 +40,7 @@ func (l *ledger) load(key uint64) (tooMany, working bool) {
 		return false, false
 	}
 	half := l.keys.limit / 2
-	crowded := l.keys.held-l.waiting > half
+	crowded := l.keys.held-l.keys.waiting > half
 	hasShare := own.held-own.waiting >= half/int64(len(l.keys.holders))
 	return crowded && hasShare, own.working > 0
 }

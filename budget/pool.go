@@ -1,7 +1,6 @@
 package budget
 
 import (
-	"math"
 	"slices"
 	"sync"
 	"time"
@@ -38,10 +37,9 @@ type Pool struct {
 
 // account tracks the memory that one owner holds or waits for.
 type account struct {
-	owner    uint64
-	held     int64
-	servedAt time.Time  // when the pool last granted one of its waiting requests
-	waiting  []*request // first the requests that already hold memory, then new requests in order of arrival
+	owner   uint64
+	held    int64
+	waiting []*request // first the requests that already hold memory, then new requests in order of arrival
 }
 
 // request asks for one step of a reservation.
@@ -50,7 +48,6 @@ type request struct {
 	held      int64         // what the reservation already holds
 	need      int64         // the bytes that must be available before the pool grants this request, including the held bytes
 	oversized *Reservation  // the reservation, if this step makes it oversized
-	patient   bool          // see [Reservation.GrowInTurn]
 	transfer  *transfer     // nil unless the request is reading from or writing to its client; see [Reservation.BeginTransfer]
 	granted   chan struct{} // closed when a waiting request gets its bytes
 }
@@ -91,39 +88,28 @@ type Reservation struct {
 func (r *Reservation) Bytes() int64 { return r.bytes }
 
 // Grow adds bytes to the reservation, and waits until the pool can grant them. The second argument is the
-// largest size that the reservation will ever reach. Grow adds nothing and returns false if the timeout
-// ends first, or if the pool has interrupted the reservation's transfer (see [Reservation.BeginTransfer]).
-func (r *Reservation) Grow(bytes, total int64, timeout time.Duration) bool {
-	return r.grow(r.step(bytes, total), timeout)
-}
-
-// GrowInTurn is like Grow for a request that takes all its memory at once. It waits for as long as the requests
-// before it get theirs, and gives up only if its owner has got none for the timeout.
-func (r *Reservation) GrowInTurn(bytes int64, timeout time.Duration) bool {
-	step := r.step(bytes, bytes)
-	step.patient = true
-	return r.grow(step, timeout)
+// largest size that the reservation will ever reach. Grow adds nothing and returns false if the deadline
+// ends the wait, or if the pool has interrupted the reservation's transfer (see [Reservation.BeginTransfer]).
+func (r *Reservation) Grow(bytes, total int64, by Deadline) bool {
+	return r.grow(r.step(bytes, total), &by)
 }
 
 // TryGrow is like Grow, but neither waits nor overtakes a request that does. A total beyond the real one makes
 // it succeed only while that much is free, up to half a share.
 func (r *Reservation) TryGrow(bytes, total int64) bool {
-	return r.grow(r.step(bytes, total), dontQueue)
+	return r.grow(r.step(bytes, total), nil)
 }
-
-// dontQueue is a timeout with which a request never joins the waiting ones.
-const dontQueue = time.Duration(math.MinInt64)
 
 // Exceed is like Grow, but adds bytes beyond the total that the caller declared to Grow. The pool has not
 // set such bytes aside, so requests that wait for them could deadlock. To prevent that, even a full pool
 // grants them, but to only one request at a time.
-func (r *Reservation) Exceed(bytes int64, timeout time.Duration) bool {
-	if r.Grow(bytes, r.bytes+bytes, 0) {
+func (r *Reservation) Exceed(bytes int64, by Deadline) bool {
+	if r.Grow(bytes, r.bytes+bytes, Deadline{}) {
 		return true
 	}
 	step := r.step(bytes, 0)
 	step.oversized = r
-	return r.grow(step, timeout)
+	return r.grow(step, &by)
 }
 
 func (r *Reservation) step(bytes, total int64) request {
@@ -141,8 +127,8 @@ func (r *Reservation) step(bytes, total int64) request {
 	return step
 }
 
-func (r *Reservation) grow(step request, timeout time.Duration) bool {
-	granted := r.Pool == nil || r.Pool.take(r.Owner, step, timeout)
+func (r *Reservation) grow(step request, by *Deadline) bool {
+	granted := r.Pool == nil || r.Pool.take(r.Owner, step, by)
 	if granted {
 		r.bytes += step.bytes
 	}
@@ -175,24 +161,8 @@ func (r *Reservation) Set(bytes int64) (interrupted bool) {
 	return interrupted
 }
 
-// Take waits until the pool has the bytes, and charges them to owner 0, which all callers of Take share.
-// If the timeout ends first, it takes nothing and returns false.
-func (p *Pool) Take(bytes int64, timeout time.Duration) bool {
-	return p == nil || p.take(0, request{bytes: bytes, need: min(bytes, p.size/2)}, timeout)
-}
-
-// Add counts bytes that the caller has already allocated, even if the pool is full. It charges them to the
-// default [Reservation.Owner], 0, as [Pool.Take] does. A negative number returns bytes to the pool.
-func (p *Pool) Add(bytes int64) {
-	if p == nil || bytes == 0 {
-		return
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.adjust(p.account(0), bytes)
-}
-
-func (p *Pool) take(owner uint64, r request, timeout time.Duration) bool {
+// take grants a request, at once or within the deadline. Without a deadline, the request does not join the waiting ones.
+func (p *Pool) take(owner uint64, r request, by *Deadline) bool {
 	p.mu.Lock()
 	if t := r.transfer; t != nil {
 		if t.interrupted {
@@ -207,7 +177,7 @@ func (p *Pool) take(owner uint64, r request, timeout time.Duration) bool {
 		p.mu.Unlock()
 		return true
 	}
-	if timeout == dontQueue {
+	if by == nil {
 		if r.transfer != nil {
 			r.transfer.waiting = false
 		}
@@ -219,27 +189,7 @@ func (p *Pool) take(owner uint64, r request, timeout time.Duration) bool {
 	p.serve()
 	p.scheduleReclaim()
 	p.mu.Unlock()
-	return p.await(a, waiter, timeout)
-}
-
-func (p *Pool) await(a *account, waiter *request, timeout time.Duration) bool {
-	for left := timeout; ; {
-		select {
-		case <-waiter.granted:
-			return true
-		case <-time.After(left):
-		}
-		left = timeout - p.sinceServed(a)
-		if !waiter.patient || left <= 0 {
-			return p.giveUp(a, waiter)
-		}
-	}
-}
-
-func (p *Pool) sinceServed(a *account) time.Duration {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return time.Since(a.servedAt)
+	return by.Await(waiter.granted, nil) || p.giveUp(a, waiter)
 }
 
 // giveUp ends a wait, and reports whether the request has been granted after all.
@@ -248,7 +198,7 @@ func (p *Pool) giveUp(a *account, waiter *request) bool {
 	defer p.mu.Unlock()
 	at := slices.Index(a.waiting, waiter)
 	if at < 0 {
-		return true // The bytes were granted just as the timeout ended.
+		return true // The bytes were granted just as the wait ended.
 	}
 	p.dequeue(a, at)
 	p.serve() // Requests that queued behind the timed-out one may be small enough to be granted now.
@@ -342,7 +292,6 @@ func (p *Pool) serve() {
 		a := p.turns[turn]
 		p.turns = append(slices.Delete(p.turns, turn, turn+1), a)
 		p.grant(a, a.waiting[at])
-		a.servedAt = time.Now()
 		close(a.waiting[at].granted)
 		p.dequeue(a, at)
 	}

@@ -3,7 +3,6 @@ package budget
 import (
 	"math/rand/v2"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,13 +13,14 @@ import (
 func TestPoolServesInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := NewPool(100)
-		if !p.Take(60, 0) {
+		held := Reservation{Pool: p}
+		if !held.TryGrow(60, 60) {
 			t.Fatal("an empty pool gives nothing")
 		}
 		got := make(chan int64, 3)
 		take := func(bytes int64, timeout time.Duration) {
 			go func() {
-				if p.Take(bytes, timeout) {
+				if (&Reservation{Pool: p}).Grow(bytes, bytes, Within(timeout)) {
 					got <- bytes
 				} else {
 					got <- -bytes
@@ -38,7 +38,7 @@ func TestPoolServesInOrder(t *testing.T) {
 			t.Errorf("after a minute: %d and %d", first, second)
 		}
 		take(45, time.Minute)
-		p.Add(-60)
+		held.Set(0)
 		if bytes := <-got; bytes != 45 {
 			t.Errorf("%d once there was room", bytes)
 		}
@@ -48,14 +48,15 @@ func TestPoolServesInOrder(t *testing.T) {
 // Requests that are larger than the pool succeed, one at a time.
 func TestPoolLetsTheLargestPass(t *testing.T) {
 	p := NewPool(100)
-	if !p.Take(50, 0) || !p.Take(1000, 0) {
+	first, large, later := Reservation{Pool: p}, Reservation{Pool: p}, Reservation{Pool: p}
+	if !first.TryGrow(50, 50) || !large.TryGrow(1000, 1000) {
 		t.Error("a piece larger than the pool does not pass")
 	}
-	if p.Take(1, 0) {
+	if later.TryGrow(1, 1) {
 		t.Error("another passes beside it")
 	}
-	p.Add(-1000)
-	if !p.Take(50, 0) {
+	large.Set(0)
+	if !later.TryGrow(50, 50) {
 		t.Error("there is no room after it")
 	}
 }
@@ -63,8 +64,7 @@ func TestPoolLetsTheLargestPass(t *testing.T) {
 // A nil pool grants every request.
 func TestANilPoolIsUnlimited(t *testing.T) {
 	p := NewPool(0)
-	p.Add(1)
-	if p != nil || !p.Take(1<<60, 0) {
+	if p != nil || !(&Reservation{Pool: p}).TryGrow(1<<60, 1<<60) {
 		t.Error("a pool without an end has one")
 	}
 }
@@ -74,21 +74,21 @@ func TestANilPoolIsUnlimited(t *testing.T) {
 func TestAnOwnerCannotTakeTheWholePool(t *testing.T) {
 	p := NewPool(100)
 	greedy := Reservation{Pool: p, Owner: 1}
-	if !greedy.Grow(1000, 1000, 0) {
+	if !greedy.Grow(1000, 1000, Deadline{}) {
 		t.Fatal("an empty pool rejected a request")
 	}
-	if second := (Reservation{Pool: p, Owner: 1}); second.Grow(1, 1, 0) {
+	if second := (Reservation{Pool: p, Owner: 1}); second.Grow(1, 1, Deadline{}) {
 		t.Error("an owner got more than its share")
 	}
 	other := Reservation{Pool: p, Owner: 2}
-	if !other.Grow(50, 1000, 0) {
+	if !other.Grow(50, 1000, Deadline{}) {
 		t.Error("another owner cannot use the reserve for a request of unknown size")
 	}
-	if other.Grow(1, 1000, 0) {
+	if other.Grow(1, 1000, Deadline{}) {
 		t.Error("two requests that exceed the pool run at the same time")
 	}
 	greedy.Set(0)
-	if !other.Grow(950, 1000, 0) {
+	if !other.Grow(950, 1000, Deadline{}) {
 		t.Error("a request cannot exceed the pool after the previous one has ended")
 	}
 }
@@ -102,12 +102,12 @@ func TestOwnersTakeTurns(t *testing.T) {
 		busy.Set(80)
 		(&Reservation{Pool: p, Owner: 4}).Set(25)
 		large := make(chan bool)
-		go func() { large <- (&Reservation{Pool: p, Owner: 2}).Grow(50, 50, time.Minute) }()
+		go func() { large <- (&Reservation{Pool: p, Owner: 2}).Grow(50, 50, Within(time.Minute)) }()
 		synctest.Wait()
-		if (&Reservation{Pool: p, Owner: 1}).Grow(10, 10, time.Second) {
+		if (&Reservation{Pool: p, Owner: 1}).Grow(10, 10, Within(time.Second)) {
 			t.Error("the busy owner overtook the large request")
 		}
-		if !(&Reservation{Pool: p, Owner: 3}).Grow(10, 10, time.Second) {
+		if !(&Reservation{Pool: p, Owner: 3}).Grow(10, 10, Within(time.Second)) {
 			t.Error("a quiet owner waited for the large request")
 		}
 		busy.Set(60)
@@ -132,7 +132,7 @@ func TestGrowingReservationsDoNotDeadlock(t *testing.T) {
 					r := Reservation{Pool: p, Owner: dice.Uint64N(1 + seed%4)}
 					defer r.Set(0)
 					for total := 1 + dice.Int64N(largest)>>dice.IntN(4); r.Bytes() < total; {
-						if !r.Grow(min(1+dice.Int64N(10), total-r.Bytes()), total, time.Hour) {
+						if !r.Grow(min(1+dice.Int64N(10), total-r.Bytes()), total, Within(time.Hour)) {
 							t.Errorf("seed %d: a request is stuck with %d of %d bytes", seed, r.Bytes(), total)
 							return
 						}
@@ -158,29 +158,4 @@ func heldIn(p *Pool) (bytes int64) {
 		bytes += a.held
 	}
 	return bytes
-}
-
-func TestARequestWaitsItsTurnWhileEarlierOnesGetTheirs(t *testing.T) {
-	const requests, timeout = 10, 5 * time.Second
-	for holdTime, want := range map[time.Duration]int64{timeout - time.Second: requests, timeout + time.Second: 2} {
-		synctest.Test(t, func(t *testing.T) {
-			p := NewPool(100)
-			var served atomic.Int64
-			var running sync.WaitGroup
-			for range requests {
-				running.Go(func() {
-					r := Reservation{Pool: p}
-					if r.GrowInTurn(50, timeout) {
-						served.Add(1)
-						time.Sleep(holdTime)
-						r.Set(0)
-					}
-				})
-			}
-			running.Wait()
-			if served.Load() != want {
-				t.Errorf("if each takes %v, %d requests are served, want %d", holdTime, served.Load(), want)
-			}
-		})
-	}
 }

@@ -26,16 +26,16 @@ func TestSlowTransfersGiveWayToSmallerOwners(t *testing.T) {
 				(&Reservation{Pool: p, Owner: test.owner}).Set(test.holds)
 				slow := &Reservation{Pool: p, Owner: 1}
 				slow.BeginTransfer(client)
-				slow.Grow(600, 600, 0)
+				slow.Grow(600, 600, Deadline{})
 				interrupted := make(chan bool)
 				go func() {
-					for i := 0; i < 12 && slow.Grow(1, 1000, time.Second); i++ {
+					for i := 0; i < 12 && slow.Grow(1, 1000, Within(time.Second)); i++ {
 						time.Sleep(stalledAfter / 2)
 					}
 					interrupted <- slow.Set(0)
 				}()
 				waiter := &Reservation{Pool: p, Owner: test.owner}
-				granted := waiter.Grow(501, 300, 5*time.Second)
+				granted := waiter.Grow(501, 300, Within(5*time.Second))
 				if reported := <-interrupted; granted != test.givesWay || reported != granted || client.interrupted.Load() != granted {
 					t.Errorf("granted %t, interrupted %t, reported %t", granted, client.interrupted.Load(), reported)
 				}
@@ -54,9 +54,9 @@ func TestATransferIsNotInterruptedInVain(t *testing.T) {
 		p, client := NewPool(100), new(fakeClient)
 		stalled := &Reservation{Pool: p, Owner: 1}
 		stalled.BeginTransfer(client)
-		stalled.Grow(50, 50, 0)
+		stalled.Grow(50, 50, Deadline{})
 		(&Reservation{Pool: p, Owner: 2}).Set(100)
-		if (&Reservation{Pool: p, Owner: 2}).Grow(10, 10, time.Minute) || client.interrupted.Load() {
+		if (&Reservation{Pool: p, Owner: 2}).Grow(10, 10, Within(time.Minute)) || client.interrupted.Load() {
 			t.Error("an owner got more than its share, or interrupted another")
 		}
 	})

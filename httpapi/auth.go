@@ -7,7 +7,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/channel/host"
 	"github.com/spoolraft/spoolraft/httpapi/internal/apikey"
-	"github.com/spoolraft/spoolraft/httpapi/plain"
+	"github.com/spoolraft/spoolraft/httpapi/internal/conns"
 )
 
 // anyKey holds the permissions of every key on a server that accepts any key.
@@ -51,7 +51,7 @@ func (c *request) admit(k *apikey.Key, digest apikey.Digest, need Scope) *proble
 		return p
 	}
 	if again {
-		plain.Touch(c.r)
+		conns.Touch(c.r)
 		return nil
 	}
 	return c.claim(ownerOf(digest))
@@ -92,7 +92,7 @@ func (c *request) authorizeAgain() *problem {
 	if p != nil {
 		return p
 	}
-	plain.Touch(c.r)
+	conns.Touch(c.r)
 	return c.permitAgain(k)
 }
 

@@ -12,9 +12,9 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/conns"
 	"github.com/spoolraft/spoolraft/httpapi/internal/input"
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
-	"github.com/spoolraft/spoolraft/httpapi/plain"
 )
 
 const (
@@ -73,7 +73,7 @@ func (c *request) readBody() *problem {
 		maxBytes = limit + 1
 	}
 	buf, err := c.readUpTo(maxBytes)
-	mayProceed := plain.EndBody(c.r)
+	conns.EndBody(c.r)
 	if err != nil || c.bytesIn > limit {
 		c.bodyMemory.Set(0) // Release the memory now, because a slow client can make discarding the rest of the body take arbitrarily long.
 	}
@@ -90,8 +90,11 @@ func (c *request) readBody() *problem {
 		return problemShortBody
 	}
 	c.bodyRead = true
-	if !mayProceed {
-		return problemNoRequestMemory
+	if c.isAbandoned() {
+		return problemAbandoned
+	}
+	if p := c.holdMore(conns.BytesAfterBody(c.r)); p != nil {
+		return p
 	}
 	c.payload = input.AsString(buf)
 	c.hold.BeginWork()
@@ -106,24 +109,13 @@ func problemLongBody(limit int64, what string) *problem {
 	return problemTooLarge(what, limit)
 }
 
-var errNoBodyMemory = errors.New("no memory is available for the body")
-
 const errNoRoomForBatch fsm.NotAppliedError = "this node has too little free memory for so large a batch (send at most 9 MiB at a time, or consume messages)"
 
 // readUpTo reads the body until it ends or maxBytes have been read. It reserves memory piece by piece, so
 // that a stalled client holds little more memory than the bytes that it has sent.
 func (c *request) readUpTo(maxBytes int64) ([]byte, error) {
-	// Read the first plain.MaxBytes without reserving memory from the budget for bodies. Every connection
-	// already has a buffer of that size, so this adds little memory per connection. Most bodies are no longer
-	// than that.
-	headBytes := min(maxBytes, plain.MaxBytes)
-	if maxBytes > headBytes && plain.HasArrived(c.r) {
-		if !c.bodyMemory.Grow(maxBytes, maxBytes, memoryTimeout) {
-			return nil, errNoBodyMemory
-		}
-		headBytes = maxBytes
-	}
-	head := make([]byte, headBytes)
+	// Most bodies are short, and need no memory beyond what is counted for their request.
+	head := make([]byte, min(maxBytes, conns.ShortBytes))
 	ended, err := c.fill(head)
 	if ended || c.bytesIn == maxBytes {
 		return head[:c.bytesIn], err
@@ -135,7 +127,9 @@ func (c *request) readUpTo(maxBytes int64) ([]byte, error) {
 			bodyPieces.Put(piece)
 		}
 	}()
-	c.bodyMemory.BeginTransfer((*bodySender)(c))
+	memory := uploadMemory{c: c}
+	memory.begin()
+	defer memory.giveBack()
 	for room := c.s.assuredBodyBytes; !ended && c.bytesIn < maxBytes; {
 		if c.bytesIn > room && c.op.body == bodyBatch {
 			if room = c.s.roomForBody(c.bytesIn); max(c.bytesIn, c.r.ContentLength) > room {
@@ -143,22 +137,20 @@ func (c *request) readUpTo(maxBytes int64) ([]byte, error) {
 				break
 			}
 		}
-		// Each piece gets its own time. If this undoes an interruption by the pool, Grow fails.
+		// Each piece gets its own time. If this undoes an interruption by the pool, the next step fails.
 		if c.extendWriteDeadline() {
 			_ = http.NewResponseController(c.w).SetReadDeadline(time.Now().Add(c.s.bodyTimeout))
 		}
 		size := min(pieceBytes, maxBytes-c.bytesIn)
-		if !c.bodyMemory.Grow(c.bytesIn+size-c.bodyMemory.Bytes(), maxBytes, memoryTimeout) {
-			err = errNoBodyMemory
+		if err = memory.grow(c.bytesIn+size, maxBytes); err != nil {
 			break
 		}
 		piece := bodyPieces.Get().(*[pieceBytes]byte)
 		pieces = append(pieces, piece)
 		ended, err = c.fill(piece[:size])
 	}
-	if interrupted := c.bodyMemory.Set(c.bytesIn); interrupted {
-		err = os.ErrDeadlineExceeded
-	}
+	conns.EndBody(c.r)
+	err = memory.end(err)
 	if err != nil {
 		return nil, err
 	}
@@ -174,6 +166,7 @@ func (c *request) readUpTo(maxBytes int64) ([]byte, error) {
 // fill reads from the body until buf is full or the body has ended. Unlike [io.ReadFull], it
 // distinguishes the proper end of a body from a broken connection.
 func (c *request) fill(buf []byte) (ended bool, err error) {
+	defer c.excuseSince(time.Now())
 	for len(buf) > 0 && err == nil {
 		var n int
 		n, err = c.r.Body.Read(buf)

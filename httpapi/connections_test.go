@@ -14,7 +14,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
-	"github.com/spoolraft/spoolraft/httpapi/plain"
+	"github.com/spoolraft/spoolraft/httpapi/internal/conns"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
@@ -237,10 +237,10 @@ func TestTooManyConnections(t *testing.T) {
 	}
 	await.Until(t, "the spare ones are gone", func() bool { return s.clients.Connected() == 2 })
 	oldest := dial(t, addr)
-	for range plain.SpareConnections - 1 {
+	for range conns.SpareConnections - 1 {
 		dial(t, addr)
 	}
-	await.Until(t, "the spare ones are taken", func() bool { return s.clients.Connected() == 2+plain.SpareConnections })
+	await.Until(t, "the spare ones are taken", func() bool { return s.clients.Connected() == 2+conns.SpareConnections })
 	if _, status := knock(probe); status != 200 {
 		t.Errorf("a health check got %d", status)
 	}

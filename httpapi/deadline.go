@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/spoolraft/spoolraft/budget"
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
@@ -55,8 +56,8 @@ func (d *deadlines) next(bytes int64) context.Context {
 	return made
 }
 
-// commandContext returns the context for a command. The context does not end if the client disconnects, so
-// that a change that has begun reaches a known outcome.
+// commandContext returns the context for a command. It carries the request's deadline for admission. The context itself
+// does not end if the client disconnects, so that a change that has begun reaches a known outcome.
 func (c *request) commandContext() context.Context {
 	return c.transferContext(bodyTransfers * c.bytesIn)
 }
@@ -81,5 +82,9 @@ func (c *request) receiveContext(maxBytes int64) context.Context {
 
 // transferContext returns the context for a command that may move so many bytes between nodes.
 func (c *request) transferContext(bytes int64) context.Context {
-	return c.permitted(c.traced(c.s.deadlines.next(bytes)))
+	ctx := c.s.deadlines.next(bytes)
+	if c.op.lane != laneSettlements { // They pass the others, and are worth making even if their clients have left.
+		ctx = budget.WithAdmission(ctx, c.admission)
+	}
+	return c.permitted(c.traced(ctx))
 }

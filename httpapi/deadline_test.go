@@ -37,7 +37,7 @@ func TestOnlyLargeBodiesGetMoreTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := new(Server)
 		for bytes, want := range map[int64]time.Duration{DefaultMaxPayloadBytes: 11 * time.Second, 8 << 20: 31 * time.Second, maxBatchBytes: 91 * time.Second} {
-			at, _ := (&request{s: s, bytesIn: bytes}).commandContext().Deadline()
+			at, _ := (&request{op: new(operation), s: s, bytesIn: bytes}).commandContext().Deadline()
 			if got := time.Until(at); got != want || bodyTimeout+got > writeTimeout {
 				t.Errorf("a body of %d bytes gets %v, want %v and time to write the response", bytes, got, want)
 			}
@@ -47,7 +47,7 @@ func TestOnlyLargeBodiesGetMoreTime(t *testing.T) {
 
 func TestOnlyARaisedPayloadLimitGivesAReceiveMoreTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &request{s: new(Server)}
+		c := &request{op: new(operation), s: new(Server)}
 		for bytes, want := range map[int64]time.Duration{1: 11 * time.Second, maxDeliveredBytes + DefaultMaxPayloadBytes: 11 * time.Second, 32 << 20: 31 * time.Second} {
 			if at, _ := c.receiveContext(bytes).Deadline(); time.Until(at) != want {
 				t.Errorf("a receive of %d bytes gets %v, want %v", bytes, time.Until(at), want)
@@ -61,7 +61,7 @@ func TestAPublishBatchGetsTimeForItsCopies(t *testing.T) {
 		for topic, want := range map[string]time.Duration{"": 11 * time.Second, "t": 71 * time.Second} {
 			items := slices.Repeat([]fsm.Command{{Op: fsm.OpSend, Topic: topic}}, 1000)
 			for _, commands := range [][]fsm.Command{items, {fsm.SendInOrder(items)}} {
-				if at, _ := (&request{s: new(Server)}).batchContext(commands).Deadline(); time.Until(at) != want {
+				if at, _ := (&request{op: new(operation), s: new(Server)}).batchContext(commands).Deadline(); time.Until(at) != want {
 					t.Errorf("%d commands for the topic %q get %v, want %v", len(commands), topic, time.Until(at), want)
 				}
 			}

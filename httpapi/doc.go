@@ -20,9 +20,10 @@
 //
 //	server.go, routes.go              the server's configuration, and the table of operations
 //	request.go, deadline.go           the checks that every request passes, and its time limit
+//	admission.go                      how long a request may wait before it starts, and whom it waits behind
 //	auth.go, keys.go, permit.go       API keys and scopes, and a key that changes during a request
 //	headers.go, query.go, body.go     the parts of a request; metadata.go has a message's attributes and reason
-//	memory.go, receivebudget.go       the memory for bodies, and for the responses to receives
+//	*memory.go, *budget.go            the memory for bodies and responses
 //	broker.go                         what a handler asks of the node
 //	response.go, errors.go            successes and errors; leader.go adds whether this node leads
 //
@@ -31,7 +32,7 @@
 //	send.go, receive.go, settle.go    single messages; batch*.go has the -batch endpoints
 //	idempotency.go                    the deduplication keys that derive from Idempotency-Key
 //	export.go, provenance.go          an exported message, and what only an import may set
-//	wait.go, park.go                  long polls
+//	wait.go                           long polls
 //	queues.go, settings.go            queues; coalescing.go has their warnings about coalescing
 //	diagnosis.go, search.go           why messages wait, in the words of internal/explain, and the search in payloads
 //	listing.go, find.go, tenants.go   listings and searches; history.go has past statistics
@@ -48,8 +49,8 @@
 //	accesslog.go, auditlog.go         logs, with their limits (loglimit.go) and the client's address (proxies.go)
 //	metrics*.go, trace.go             metrics and spans; profiling.go serves Go's profiles
 //
-// Under internal, package input parses values, format writes them, batch has the encodings of batches, and apikey
-// stores keys. Package plain is a fast path that calls the same handlers.
+// Under internal, package input parses values, format writes them, batch has the encodings of batches, apikey
+// stores keys, and conns limits the connections.
 //
 // A new endpoint needs a row in routes.go, a handler, and an operation in openapi.yaml.
 package httpapi

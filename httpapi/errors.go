@@ -99,6 +99,7 @@ var (
 
 	problemNoState         = unavailable(fsm.ErrNoState)
 	problemShuttingDown    = unavailable(fsm.ErrShuttingDown)
+	problemAbandoned       = unavailable(fsm.NotAppliedError("the client closed its connection while the request waited"))
 	problemNoBodyMemory    = unavailable(fsm.NotAppliedError("other requests are using all the memory that this node reserves for request bodies"))
 	problemNoItemMemory    = unavailable(fsm.NotAppliedError("other requests are using all the memory that this node reserves for the items of batches"))
 	problemNoRequestMemory = unavailable(fsm.NotAppliedError("this API key has more requests in progress than this node has memory for (send fewer at once)"))

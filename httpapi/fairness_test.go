@@ -17,7 +17,7 @@ import (
 	"github.com/spoolraft/spoolraft/channel"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/apikey"
-	"github.com/spoolraft/spoolraft/httpapi/plain"
+	"github.com/spoolraft/spoolraft/httpapi/internal/conns"
 	"github.com/spoolraft/spoolraft/test/await"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
@@ -156,7 +156,7 @@ func TestEscapedResponsesWaitForMemory(t *testing.T) {
 				read <- struct{}{}
 			}
 		}
-		time.Sleep(memoryTimeout) // This is virtual time.
+		time.Sleep(admissionTimeout) // This is virtual time.
 		synctest.Wait()
 		close(read)
 		count := make(map[int]int)
@@ -265,12 +265,12 @@ func TestEscapedBatchesWaitForMemory(t *testing.T) {
 // One API key uses all of the node's connections for long polls. A second key takes over connections until
 // both keys have the same number.
 func TestKeysShareTheConnections(t *testing.T) {
-	p := newParkable(t, func(c *Config) { c.MaxConnections = 4 })
+	p := newPollServer(t, func(c *Config) { c.MaxConnections = 4 })
 	var polls []*rawConn
 	for range 4 {
 		c := dial(t, p.addr)
 		c.write(receiveRequest + "\r\n")
-		<-p.parked
+		<-p.broker.waiting
 		polls = append(polls, c)
 	}
 	for i, want := range []int{200, 200, 503} {
@@ -346,7 +346,7 @@ func TestVerifiedWebhookKeepsItsConnection(t *testing.T) {
 	}
 	first := deliver()
 	<-running
-	for range plain.SpareConnections {
+	for range conns.SpareConnections {
 		dial(t, addr)
 	}
 	if w, body := deliver().read(); w.StatusCode != 503 {

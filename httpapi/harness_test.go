@@ -2,13 +2,16 @@ package httpapi
 
 import (
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
 
+	"github.com/spoolraft/spoolraft/budget"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/test/await"
 )
 
 const testQueue = "/v1/spools/default/queues/orders"
@@ -17,6 +20,7 @@ const testQueue = "/v1/spools/default/queues/orders"
 func newTestServer(t testing.TB, b Broker, change ...func(*Config)) *Server {
 	t.Helper()
 	config := Config{Broker: b, Cluster: &fakeCluster{}, Channels: fakeChannels{}, AnyKey: true, Version: "test"}
+	withMemory(1 << 40)(&config)
 	for _, f := range change {
 		f(&config)
 	}
@@ -24,6 +28,13 @@ func newTestServer(t testing.TB, b Broker, change ...func(*Config)) *Server {
 	if err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(func() {
+		await.UntilState(t, "the requests have given back all their memory", func() (bool, string) {
+			holds := s.memory.Totals()
+			pooled := s.bodies.Held() + s.items.Held() + s.responses.Held()
+			return holds == budget.Totals{} && pooled == 0, fmt.Sprintf("%+v, and %d bytes in pools", holds, pooled)
+		})
+	})
 	return s
 }
 

@@ -1,11 +1,18 @@
 package httpapi
 
 import (
+	"bufio"
 	"context"
+	"crypto/tls"
+	"fmt"
 	"io"
+	"net"
 	"net/http"
+	"net/http/httptrace"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/spoolraft/spoolraft/budget"
 	"github.com/spoolraft/spoolraft/test/await"
@@ -101,7 +108,7 @@ func TestSurplusBatchesWaitForTheMemoryOfTheirItems(t *testing.T) {
 }
 
 func TestEveryPathGivesItsMemoryBack(t *testing.T) {
-	p := newParkable(t, withMemory(1<<30))
+	p := newPollServer(t, withMemory(1<<30))
 	c := dial(t, p.addr)
 	items := `{"items":[` + strings.Repeat(`{"lease":"x","op":"ack"},`, 99) + `{}]}`
 	c.write("POST " + spoolURL + "/settle-batch HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer k\r\nContent-Length: 2489\r\n\r\n" + items)
@@ -109,13 +116,95 @@ func TestEveryPathGivesItsMemoryBack(t *testing.T) {
 		t.Fatalf("the batch of %d bytes got %d %s", len(items), w.StatusCode, body)
 	}
 	c.write(receiveRequest + "Cookie: " + strings.Repeat("c", 30_000) + "\r\n\r\n")
-	<-p.parked
+	<-p.broker.waiting
 	if held := p.memory.Clients() - p.clients.Bytes(); held < 30_000 {
-		t.Errorf("a parked poll with long headers counts as %d bytes", held)
+		t.Errorf("a poll with long headers counts as %d bytes", held)
 	}
 	p.send(t, "a")
 	c.read()
 	awaitNothingHeld(t, p.Server)
 	c.Close()
 	await.Until(t, "nothing is counted", func() bool { return p.memory.Clients() == 0 })
+}
+
+// TestUploadsThatWaitDoNotStallTheirConnection sends far more on one HTTP/2 connection than fits into its window and
+// the memory for bodies. No send is stored until all have arrived.
+func TestUploadsThatWaitDoNotStallTheirConnection(t *testing.T) {
+	const uploads, size, share = 30, 200_000, 1 << 20
+	var arriving sync.WaitGroup
+	arriving.Add(uploads)
+	b := &pausingBroker{localBroker: newLocalBroker(), pause: arriving.Wait}
+	s := newTestServer(t, b, withMemory(share*bodiesDivisor))
+	s.admissionTimeout = time.Minute
+	newQueue(t, s, "")
+	base, client := listenTLS(t, s)
+	call := func(ctx context.Context, method, path, body string) int {
+		r, _ := http.NewRequestWithContext(ctx, method, base+path, strings.NewReader(body))
+		r.Header.Set("Authorization", "Bearer k")
+		w, err := client.Do(r)
+		if err != nil {
+			return 0
+		}
+		defer w.Body.Close()
+		return w.StatusCode
+	}
+	call(t.Context(), "GET", "/healthz", "")
+	var sending sync.WaitGroup
+	for range uploads {
+		sending.Go(func() {
+			arrived := sync.OnceFunc(arriving.Done)
+			defer arrived()
+			trace := &httptrace.ClientTrace{WroteRequest: func(httptrace.WroteRequestInfo) { arrived() }}
+			if status := call(httptrace.WithClientTrace(t.Context(), trace), "POST", testQueue+"/send", strings.Repeat("x", size)); status != http.StatusCreated {
+				t.Errorf("an upload got %d", status)
+			}
+		})
+	}
+	sending.Wait()
+}
+
+// withholdingConn keeps back the last byte that is written while it withholds.
+type withholdingConn struct {
+	net.Conn
+	withholds bool
+	last      []byte
+}
+
+func (c *withholdingConn) Write(p []byte) (int, error) {
+	if !c.withholds {
+		return c.Conn.Write(p)
+	}
+	c.last = []byte{p[len(p)-1]}
+	n, err := c.Conn.Write(p[:len(p)-1])
+	return n + 1, err
+}
+
+// TestIncompleteRecordsAreNoHeaders lets each client send its headers and body in one TLS record, whose end is late.
+func TestIncompleteRecordsAreNoHeaders(t *testing.T) {
+	const clients, size = 20, 15_000
+	s := newTestServer(t, &fakeBroker{}, withFullMemory(16<<20))
+	base, client := listenTLS(t, s)
+	config := client.Transport.(*http.Transport).TLSClientConfig.Clone()
+	config.ServerName, config.NextProtos, config.DynamicRecordSizingDisabled = "example.com", nil, true
+	var finish []func()
+	for range clients {
+		slow := &withholdingConn{Conn: dial(t, strings.TrimPrefix(base, "https://")).TCPConn}
+		conn := tls.Client(slow, config)
+		if err := conn.Handshake(); err != nil {
+			t.Fatal(err)
+		}
+		slow.withholds = true
+		if _, err := io.WriteString(conn, head(fmt.Sprint("Content-Length: ", size))+strings.Repeat("x", size)); err != nil {
+			t.Fatal(err)
+		}
+		finish = append(finish, func() {
+			_, _ = slow.Conn.Write(slow.last) // If this fails, so does the read.
+			if line, err := bufio.NewReader(conn).ReadString('\n'); !strings.Contains(line, " 201 ") {
+				t.Errorf("a send got %q, %v", line, err)
+			}
+		})
+	}
+	for _, f := range finish {
+		f()
+	}
 }

@@ -8,10 +8,12 @@ import (
 	"runtime"
 	"time"
 
+	"github.com/labstack/echo/v4"
+
 	"github.com/spoolraft/spoolraft/budget"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/apikey"
-	"github.com/spoolraft/spoolraft/httpapi/plain"
+	"github.com/spoolraft/spoolraft/httpapi/internal/conns"
 )
 
 const (
@@ -30,8 +32,6 @@ const (
 	// full node has left. Every node accepts minBatchBytes, which the clients rely on.
 	batchDivisor  = 7
 	minBatchBytes = 9 << 20
-	// memoryTimeout is how long a request waits for other requests to release memory.
-	memoryTimeout = 5 * time.Second
 	// resetTimeout is how long an HTTP/2 connection may take to accept the reset of a stream.
 	resetTimeout = 2 * time.Second
 	// batchItemBytes is the memory of an item of a batch apart from its payload: its command, outcome and result, and its part of the response.
@@ -73,19 +73,22 @@ func (c *request) unverified(named uint64) uint64 {
 	if client := c.s.proxies.clientOf(c.r); client.IsValid() {
 		remote = netip.AddrPortFrom(client, 0).String()
 	}
-	return named ^ plain.AddressOwner(remote)
+	return named ^ conns.AddressOwner(remote)
 }
 
 // claim counts the request and its connection toward what a key or a channel may hold.
 func (c *request) claim(owner uint64) *problem {
 	if !c.s.clients.Claim(c.r, owner) {
-		return problemNoConnection
+		if c.op.lane != laneSettlements {
+			return problemNoConnection
+		}
+		c.set(echo.HeaderConnection, "close") // It has one of the spare places, which others need next.
 	}
+	owner = c.op.lane.of(owner)
 	if !c.hold.Claim(owner) {
-		plain.EndBody(c.r) // Otherwise, refused uploads would cut each other off before they get their responses.
+		conns.EndBody(c.r) // Otherwise, refused uploads would cut each other off before they get their responses.
 		return problemNoRequestMemory
 	}
-	c.owner = owner
 	return nil
 }
 
@@ -97,10 +100,10 @@ func decodeItems[T any](c *request, decode func(body string) ([]T, error)) ([]T,
 		return nil, problemOfInput(err)
 	}
 	bytes := int64(len(items)) * batchItemBytes
-	if bytes <= plain.ConnectionBytes/2 || c.itemMemory.TryGrow(bytes, bytes) {
+	if bytes <= conns.ConnectionBytes/2 || c.itemMemory.TryGrow(bytes, bytes) {
 		return items, nil
 	}
-	if !c.itemMemory.GrowInTurn(bytes, memoryTimeout) {
+	if !c.itemMemory.Grow(bytes, bytes, c.admission.Deadline) {
 		return nil, problemNoItemMemory
 	}
 	items, _ = decode(c.payload)
@@ -109,23 +112,15 @@ func decodeItems[T any](c *request, decode func(body string) ([]T, error)) ([]T,
 
 // holdMore counts memory that a request with a key is about to take.
 func (c *request) holdMore(bytes int64) *problem {
-	c.beginHold()
-	if !c.hold.Claim(c.owner) || !c.hold.Grow(bytes) {
+	if bytes > 0 && !c.hold.Grow(bytes) {
 		return problemNoRequestMemory
 	}
 	return nil
 }
 
-// beginHold gives the request a hold if it has none, as an ordinary request over HTTP/1 may not.
-func (c *request) beginHold() {
-	if c.hold == nil {
-		c.hold = plain.NewHold(c.r)
-		c.ownsHold = true
-	}
-}
-
 // chargeTo sets the owner of the request's memory.
 func (c *request) chargeTo(owner uint64) {
+	owner = c.op.lane.of(owner)
 	c.bodyMemory.Owner = owner
 	c.itemMemory.Owner = owner
 	c.responseMemory.Owner = owner
@@ -151,13 +146,13 @@ func (c *bodySender) Interrupt() { _ = http.NewResponseController(c.w).SetReadDe
 func (c *responseReader) Interrupt() {
 	r := c.r
 	if r.ProtoMajor == 1 {
-		plain.Disconnect(r)
+		conns.Disconnect(r)
 		return
 	}
 	_ = http.NewResponseController(c.w).SetWriteDeadline(longAgo)
 	time.AfterFunc(resetTimeout, func() {
 		if r.Context().Err() == nil {
-			plain.Disconnect(r)
+			conns.Disconnect(r)
 		}
 	})
 }
@@ -167,7 +162,7 @@ func (c *responseReader) Interrupt() {
 // reservation, just as a short body needs none. The response of a public operation, such as the metrics
 // page, needs none either, because requests share one copy of it.
 func (c *request) holdWhileWriting(length int) {
-	if c.op.public || length <= plain.MaxBytes {
+	if c.op.public || length <= conns.ShortBytes {
 		c.responseMemory.Set(0)
 	} else {
 		c.holdUnreserved(int64(length) - c.responseMemory.Bytes())
@@ -175,7 +170,7 @@ func (c *request) holdWhileWriting(length int) {
 		c.responseMemory.BeginTransfer((*responseReader)(c))
 	}
 	// Let the pool take a large body's memory back from a slow client. Skip small bodies, to keep the pool's
-	// lock off the fast path.
+	// lock out of ordinary sends.
 	if c.bodyMemory.Bytes() > pieceBytes {
 		c.bodyMemory.BeginTransfer((*responseReader)(c))
 	}
@@ -185,8 +180,6 @@ func (c *request) holdWhileWriting(length int) {
 // The request has had its effects, so this cannot fail, but the key's next requests may be refused.
 func (c *request) holdUnreserved(bytes int64) {
 	if bytes > 0 {
-		c.beginHold()
-		c.hold.Claim(c.owner)
 		c.hold.Add(bytes)
 	}
 }
@@ -197,7 +190,7 @@ func (c *request) holdUnreserved(bytes int64) {
 func (c *request) reserveEncoded(bytes, allowed int64) bool {
 	held := c.responseMemory.Bytes()
 	if bytes > max(held, allowed) {
-		return c.responseMemory.Exceed(bytes-held, memoryTimeout)
+		return c.responseMemory.Exceed(bytes-held, budget.Within(admissionTimeout)) // The receive has started, so its own deadline is over.
 	}
 	c.responseMemory.Set(max(held, bytes))
 	return true

@@ -232,7 +232,7 @@ func TestMetadataCountsTowardLimits(t *testing.T) {
 func TestResponsesHoldMemoryForAttributes(t *testing.T) {
 	envelope, _ := fsm.NewEnvelope("g", map[string]string{"a": strings.Repeat("v", 1000)})
 	for _, r := range []fsm.Result{{Payload: "12345", Envelope: envelope}, {Deliveries: []fsm.Delivery{{Payload: "12345", Envelope: envelope}}}} {
-		c := &request{s: newTestServer(t, &fakeBroker{}), responseMemory: budget.Reservation{Pool: budget.NewPool(1 << 20)}}
+		c := &request{op: new(operation), s: newTestServer(t, &fakeBroker{}), responseMemory: budget.Reservation{Pool: budget.NewPool(1 << 20)}}
 		if _, err := c.receiveWithinBudget(1<<20, false, func(context.Context) (fsm.Result, error) { return r, nil }); err != nil || c.responseMemory.Bytes() != int64(5+envelope.Len()) {
 			t.Errorf("%d bytes are held, %v", c.responseMemory.Bytes(), err)
 		}

@@ -90,7 +90,6 @@ func serveMetrics(c *request) *problem {
 		return nil
 	}
 	// A slow client keeps its page in memory. Clients that share a page count for less, the more of them there are.
-	c.beginHold()
 	c.hold.Add(c.s.memory.Share(pageDivisor, int64(response.body.Len())) / response.readers.Add(1))
 	if encoding := response.header.Get("Content-Encoding"); encoding != "" {
 		c.set("Content-Encoding", encoding)

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/spoolraft/spoolraft/httpapi/plain"
+	"github.com/spoolraft/spoolraft/httpapi/internal/conns"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
@@ -36,7 +36,7 @@ func TestOnlyTrustedProxiesNameTheClient(t *testing.T) {
 		if got := regexp.MustCompile(`"remote":"(.*?)"(?:,"client":"(.*?)")?`).FindStringSubmatch(log.String()); got[1] != c.remote || got[2] != c.want {
 			t.Errorf("%+v: the audit line has %s", c, got[0])
 		}
-		if shared := (&request{s: s, r: r}).unverified(0) == plain.AddressOwner(c.remote); shared != (c.want == "") {
+		if shared := (&request{s: s, r: r}).unverified(0) == conns.AddressOwner(c.remote); shared != (c.want == "") {
 			t.Errorf("%+v: an unverified body is charged to the proxy: %v", c, shared)
 		}
 	}
@@ -57,18 +57,18 @@ func wantServed(t *testing.T, c *rawConn, key string) {
 
 // A proxy reuses each connection of a small key for a long poll of another.
 func TestAReusedConnectionChangesItsOwner(t *testing.T) {
-	p := newParkable(t, func(c *Config) { c.MaxConnections = 4 })
+	p := newPollServer(t, func(c *Config) { c.MaxConnections = 4 })
 	for range 12 {
 		c := dial(t, p.addr)
 		wantServed(t, c, "small")
 		c.write(receiveRequest + "\r\n")
-		<-p.parked
+		<-p.broker.waiting
 	}
 	await.Until(t, "the displaced polls have ended", func() bool { return p.clients.Connected() == 4 })
 }
 
 func TestANewConnectionOutlastsACrowdFromItsAddress(t *testing.T) {
-	const spare = 4 * plain.SpareConnections
+	const spare = 4 * conns.SpareConnections
 	s := newTestServer(t, &fakeBroker{}, func(c *Config) { c.MaxConnections, c.SpareConnections = 1, spare })
 	addr, _ := listen(t, s)
 	slow := dial(t, addr)

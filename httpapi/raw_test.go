@@ -205,8 +205,7 @@ func (b *heldBroker) Do(ctx context.Context, c *fsm.Command) (fsm.Result, error)
 	return b.fakeBroker.Do(ctx, c)
 }
 
-// TestResetWhileProposed checks that a disconnect after the body does not cancel the command. It bypasses
-// the fast path, because only net/http watches a connection while the handler runs.
+// TestResetWhileProposed checks that a disconnect after the body does not cancel the command.
 func TestResetWhileProposed(t *testing.T) {
 	contexts := make(chan context.Context, 2)
 	s := newTestServer(t, &heldBroker{hold: func(ctx context.Context) {

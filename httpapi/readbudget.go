@@ -3,6 +3,7 @@ package httpapi
 import (
 	"context"
 
+	"github.com/spoolraft/spoolraft/budget"
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
@@ -99,10 +100,19 @@ func (c *request) reserveResponse(bytes int64) *problem {
 		c.hold.Add(readStackBytes)
 	}
 	c.responseMemory.Set(0) // Requests that wait while they hold memory could deadlock.
-	if !c.responseMemory.GrowInTurn(bytes, memoryTimeout) {
+	if !c.responseMemory.Grow(bytes, bytes, c.responseDeadline()) {
 		return unreadable(errNoMemory)
 	}
 	return nil
+}
+
+// responseDeadline returns the deadline of a wait for the memory of a response. A response that is written in parts
+// has started, so each further part gets new time.
+func (c *request) responseDeadline() budget.Deadline {
+	if c.wrote {
+		return budget.Within(admissionTimeout)
+	}
+	return c.admission.Deadline
 }
 
 // keepOnly gives back what a read has reserved beyond the length of its response.

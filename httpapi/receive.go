@@ -10,10 +10,9 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/conns"
 	"github.com/spoolraft/spoolraft/httpapi/internal/format"
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs"
-	"github.com/spoolraft/spoolraft/httpapi/plain"
-	"github.com/spoolraft/spoolraft/internal/permit"
 )
 
 func receive(c *request) *problem {
@@ -83,6 +82,7 @@ func (c *request) receiveWith(maxBytes int64, tryReceive func(context.Context) (
 	result, err := attempt(false)
 	if err == nil && c.waitsAfter(&result) && c.query.waitSeconds > 0 {
 		again := func(woken bool) (fsm.Result, error) {
+			c.admission = c.newAdmission(time.Now()) // The poll's own wait was no wait for admission.
 			c.waitedMs = uint32(time.Since(begun).Milliseconds())
 			return attempt(woken)
 		}
@@ -107,19 +107,22 @@ func (c *request) finishReceive(r *fsm.Result, err error, deliver func(*fsm.Resu
 	if p := problemOfResult(r, c.queue); p != nil {
 		return p
 	}
-	conn := plain.Of(c.r)
-	closed := c.clientGone()
-	switch {
 	// A client that appears to have disconnected may have closed only its sending side and still be reading.
-	// On a plain.Conn, a TCP reset after the write shows that the client is really gone. Other connections
+	// Without TLS, a TCP reset after the write shows that the client is really gone. Other connections
 	// offer no such check, so respond as if there were no message, and release the leases below.
 	//
 	// A receive that has an idempotency key (a receive key) gets its messages anyway, because a 204 would
 	// wrongly say that no messages were leased under that key.
-	case closed && conn == nil && !c.hasReceiveKey():
+	closed := c.clientGone()
+	mayRead := !closed || conns.MayBeHalfClosed(c.r)
+	if mayRead || c.hasReceiveKey() {
+		err := deliver(r)
+		arrives := err == nil && mayRead && !(closed && conns.IsReset(c.r))
+		if arrives {
+			return nil
+		}
+	} else {
 		c.respondEmpty()
-	case deliver(r) == nil && !(closed && (conn == nil || conn.IsReset())):
-		return nil
 	}
 	c.outcome = outcomeClientGone
 	c.releaseLeases(r)
@@ -207,16 +210,12 @@ func (c *request) releaseLeases(r *fsm.Result) {
 	for i, lease := range leases {
 		releases[i] = fsm.Command{Op: fsm.OpRelease, Spool: c.spool, Token: lease}
 	}
-	_ = c.s.broker.DoAll(permit.Without(c.commandContext()), releases)
+	_ = c.s.broker.DoAll(c.traced(c.s.deadlines.next(0)), releases)
 }
 
-// clientGone reports whether the client has closed its connection. On a [plain.Conn], it also reports true
-// if the client has closed only its sending side. It reports false if a shutdown canceled the request's
-// context, because the client is then still waiting for a response.
+// clientGone reports whether the client has closed its connection, or only its sending side. It reports false if a
+// shutdown canceled the request's context, because the client is then still waiting for a response.
 func (c *request) clientGone() bool {
-	if conn := plain.Of(c.r); conn != nil {
-		return conn.IsGone()
-	}
 	ctx := c.r.Context()
 	return ctx.Err() != nil && context.Cause(ctx) != errDraining
 }

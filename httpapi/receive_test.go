@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/httpapi/plain"
-	"github.com/spoolraft/spoolraft/test/await"
 )
+
+const receiveRequest = "POST " + testQueue + "/recv HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer k\r\n"
 
 // listen serves s on a free loopback port.
 func listen(t *testing.T, s *Server, change ...func(*http.Server)) (addr string, server *http.Server) {
@@ -26,7 +26,6 @@ func listen(t *testing.T, s *Server, change ...func(*http.Server)) (addr string,
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.parkAfter = 0 // Park long polls, that is, move them off net/http's goroutine, as soon as they wait.
 	server = s.HTTPServer()
 	for _, f := range change {
 		f(server)
@@ -183,7 +182,7 @@ func TestDisconnectWhileWaiting(t *testing.T) {
 // TestDisconnectBeforeTheGrant checks that the server releases a message that was leased to a client after
 // the client disconnected.
 func TestDisconnectBeforeTheGrant(t *testing.T) {
-	var conn *plain.Conn
+	var request context.Context
 	asked, gone, released := make(chan struct{}), make(chan struct{}), make(chan fsm.Command, 1)
 	b := &fakeBroker{
 		onReceive: func() (fsm.Result, error) {
@@ -199,7 +198,7 @@ func TestDisconnectBeforeTheGrant(t *testing.T) {
 	addr, _ := listen(t, newTestServer(t, b), func(s *http.Server) {
 		api := s.Handler
 		s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			conn = plain.Of(r)
+			request = r.Context()
 			api.ServeHTTP(w, r)
 		})
 	})
@@ -207,7 +206,7 @@ func TestDisconnectBeforeTheGrant(t *testing.T) {
 	c.write("POST " + testQueue + "/recv HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer k\r\n\r\n")
 	<-asked
 	c.Close()
-	await.Until(t, "the server hears of it", conn.IsGone)
+	<-request.Done()
 	close(gone)
 	wantRelease(t, <-released)
 }
@@ -215,7 +214,7 @@ func TestDisconnectBeforeTheGrant(t *testing.T) {
 // TestHalfClosedClient checks that a client that has closed only its sending side still gets an
 // available message.
 func TestHalfClosedClient(t *testing.T) {
-	var conn *plain.Conn
+	var request context.Context
 	asked, closed := make(chan struct{}), make(chan struct{})
 	b := &fakeBroker{
 		onReceive: func() (fsm.Result, error) {
@@ -228,7 +227,7 @@ func TestHalfClosedClient(t *testing.T) {
 	addr, _ := listen(t, newTestServer(t, b), func(s *http.Server) {
 		api := s.Handler
 		s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			conn = plain.Of(r)
+			request = r.Context()
 			api.ServeHTTP(w, r)
 		})
 	})
@@ -236,7 +235,7 @@ func TestHalfClosedClient(t *testing.T) {
 	c.write(receiveRequest + "\r\n")
 	<-asked
 	_ = c.CloseWrite()
-	await.Until(t, "the server hears of it", conn.IsGone)
+	<-request.Done()
 	close(closed)
 	if w, body := c.read(); w.StatusCode != 200 || body != "there" {
 		t.Errorf("%d %s", w.StatusCode, body)

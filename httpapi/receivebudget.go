@@ -29,7 +29,7 @@ func (c *request) receiveWithinBudget(maxBytes int64, woken bool, tryReceive fun
 			return r, err
 		}
 	}
-	if !reserved && !c.responseMemory.Grow(maxBytes, maxBytes, memoryTimeout) {
+	if !reserved && !c.responseMemory.Grow(maxBytes, maxBytes, c.admission.Deadline) {
 		return fsm.Result{}, errNoMemory
 	}
 	r, err := tryReceive(c.receiveContext(maxBytes))

@@ -17,9 +17,9 @@ import (
 	"github.com/spoolraft/spoolraft/budget"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/apikey"
+	"github.com/spoolraft/spoolraft/httpapi/internal/conns"
 	"github.com/spoolraft/spoolraft/httpapi/internal/input"
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs"
-	"github.com/spoolraft/spoolraft/httpapi/plain"
 )
 
 // brokerTimeout limits the time that the Broker may take for a command or a read. The wait of a
@@ -29,16 +29,15 @@ const brokerTimeout = 10 * time.Second
 // request is the state of one HTTP request. It is pooled, so nothing may refer to it after
 // [request.end].
 type request struct {
-	s      *Server
-	op     *operation
-	ec     echo.Context
-	w      http.ResponseWriter
-	r      *http.Request
-	start  time.Time
-	id     string
-	span   trace.Span // nil if the request is not traced
-	resume func()     // continues a parked long poll: one that has hijacked its connection from net/http, to use less memory while it waits
-	sqs    *sqs.Call  // nil unless the request is for the SQS API
+	s     *Server
+	op    *operation
+	ec    echo.Context
+	w     http.ResponseWriter
+	r     *http.Request
+	start time.Time
+	id    string
+	span  trace.Span // nil if the request is not traced
+	sqs   *sqs.Call  // nil unless the request is for the SQS API
 
 	key       *apikey.Key // nil until the request's API key has been found
 	digest    apikey.Digest
@@ -73,8 +72,7 @@ type request struct {
 	bodyMemory, responseMemory budget.Reservation
 	itemMemory                 budget.Reservation // see [decodeItems]
 	hold                       *budget.Hold       // the rest of the request's memory
-	owner                      uint64             // see [request.claim]
-	ownsHold                   bool               // whether the request must release its hold, which package plain otherwise does
+	admission                  *budget.Admission  // see [request.newAdmission]
 
 	wrote     bool
 	status    int
@@ -105,17 +103,17 @@ func (s *Server) serve(op *operation, ec echo.Context) error {
 // begin returns the state for a new request. The caller must then call [request.runAndEnd] on it.
 func (s *Server) begin(op *operation, w http.ResponseWriter, r *http.Request) *request {
 	c := s.requests.Get().(*request)
-	*c = request{s: s, op: op, w: w, r: r, start: time.Now(), id: s.nextRequestID(), outcome: outcomeOK, values: new([8]string), hold: plain.HoldOf(r)}
+	*c = request{s: s, op: op, w: w, r: r, start: time.Now(), id: s.nextRequestID(), outcome: outcomeOK, values: new([8]string), hold: conns.HoldOf(r)}
 	c.bodyMemory.Pool, c.responseMemory.Pool = s.bodies, s.responses
 	c.itemMemory.Pool = s.items
+	c.admission = c.newAdmission(c.start)
 	w.Header()[echo.HeaderCacheControl] = noStore
 	s.metrics.inFlight.Inc()
 	return c
 }
 
 // runAndEnd calls the given function, and writes an error response if the function returns a problem. It
-// then ends the request, unless the function has parked the request as a waiting long poll (see the resume
-// field).
+// then ends the request.
 func (c *request) runAndEnd(run func() *problem) {
 	defer c.end()
 	if p := run(); p != nil && c.withdrawn != nil && p.isUnapplied() {
@@ -132,7 +130,7 @@ var noStore = []string{"no-store"}
 // run validates the request, with the checks in their documented order, and then runs the operation.
 func (c *request) run() *problem {
 	op := c.op
-	if op.public && plain.IsSpare(c.r) {
+	if op.public && conns.IsSpare(c.r) {
 		c.set(echo.HeaderConnection, "close")
 	}
 	if op.public || op.ownChecks || op.method == "" {
@@ -197,8 +195,7 @@ func (c *request) readSubject() *problem {
 }
 
 // end recovers from a panic, records the request in the metrics and the log, and returns the request to
-// the pool. If the request is a long poll whose connection was taken over from net/http (see
-// [waiter.park]), end instead starts the goroutine that continues the poll.
+// the pool.
 func (c *request) end() {
 	if v := recover(); v != nil {
 		c.logPanic(v)
@@ -206,10 +203,6 @@ func (c *request) end() {
 			// The outcome is unknown, because the request may have been applied before the panic.
 			c.reject(problemUnconfirmed)
 		}
-	} else if resume := c.resume; resume != nil {
-		c.resume = nil
-		go resume()
-		return
 	}
 	if c.key != nil {
 		c.s.keys.RecordUse(c.key, c.start) // Any earlier, the record would make this request's own permit stale.
@@ -229,9 +222,6 @@ func (c *request) end() {
 	c.bodyMemory.Set(0)
 	c.itemMemory.Set(0)
 	c.responseMemory.Set(0)
-	if c.ownsHold {
-		c.hold.Release()
-	}
 	s := c.s
 	*c = request{}
 	s.requests.Put(c)

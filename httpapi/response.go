@@ -10,9 +10,9 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/conns"
 	"github.com/spoolraft/spoolraft/httpapi/internal/format"
 	"github.com/spoolraft/spoolraft/httpapi/internal/input"
-	"github.com/spoolraft/spoolraft/httpapi/plain"
 )
 
 const (
@@ -157,7 +157,7 @@ func (c *request) reject(p *problem) {
 
 // dropBody discards the unread part of a rejected body.
 func (c *request) dropBody() {
-	plain.EndBody(c.r)
+	conns.EndBody(c.r)
 	control := http.NewResponseController(c.w)
 	switch {
 	case c.r.ProtoMajor == 1:
@@ -167,6 +167,6 @@ func (c *request) dropBody() {
 	case c.r.Header["Expect"] == nil: // A client that sent an Expect header has not sent the body, so there is nothing to discard.
 		// Some HTTP/2 clients report an error if the response ends before they have sent the
 		// whole body.
-		plain.Drop(control.SetReadDeadline, c.r.Body.Read)
+		conns.Drop(control.SetReadDeadline, c.r.Body.Read)
 	}
 }

@@ -36,6 +36,7 @@ type operation struct {
 	headers      headerSet
 	query        paramSet
 	body         bodyRule
+	lane         lane
 	command      fsm.Op // for an ack, nack or other settlement, the command to propose; all settlements share one handler
 	run          func(*request) *problem
 }
@@ -109,24 +110,24 @@ var operations = []operation{
 
 	{name: "send", method: http.MethodPost, path: queuePath + "/send", scope: ScopeSend, headers: takesMessage, query: paramHandle.bit(), body: bodyPayload, run: send},
 	{name: "receive", method: http.MethodPost, path: queuePath + "/recv", scope: ScopeReceive, query: paramWait.bit() | receiveOptions, run: receive},
-	{name: "ack", method: http.MethodPost, path: spoolPath + "/ack", scope: ScopeReceive, headers: takesLease, query: paramRepeatable.bit(), command: fsm.OpAck, run: settle},
-	{name: "nack", method: http.MethodPost, path: spoolPath + "/nack", scope: ScopeReceive, headers: takesLease | takesDelay | takesReason, query: paramRepeatable.bit(), command: fsm.OpNack, run: settle},
-	{name: "release", method: http.MethodPost, path: spoolPath + "/release", scope: ScopeReceive, headers: takesLease | takesDelay, query: paramRepeatable.bit(), command: fsm.OpRelease, run: settle},
-	{name: "postpone", method: http.MethodPost, path: spoolPath + "/postpone", scope: ScopeReceive, headers: takesLease | takesDelay | takesReason, query: paramRepeatable.bit(), command: fsm.OpRelease, run: settle},
-	{name: "take_back", method: http.MethodPost, path: spoolPath + "/take-back", scope: ScopeReceive, headers: takesHandle | takesDelay, command: fsm.OpRelease, run: settle},
-	{name: "fail", method: http.MethodPost, path: spoolPath + "/fail", scope: ScopeReceive, headers: takesLease | takesReason, query: paramRepeatable.bit(), command: fsm.OpFail, run: settle},
-	{name: "discard", method: http.MethodPost, path: spoolPath + "/discard", scope: ScopeReceive, headers: takesLease | takesHandle, query: paramRepeatable.bit(), command: fsm.OpDiscard, run: settle},
-	{name: "renew", method: http.MethodPost, path: spoolPath + "/renew", scope: ScopeReceive, headers: takesLease, query: paramLease.bit(), command: fsm.OpRenew, run: settle},
-	{name: "recover", method: http.MethodPost, path: spoolPath + "/recover", scope: ScopeReceive, headers: takesHandle | takesDelay, query: paramRestartRetention.bit(), command: fsm.OpRecover, run: settle},
-	{name: "run_now", method: http.MethodPost, path: spoolPath + "/run-now", scope: ScopeReceive, headers: takesHandle, command: fsm.OpRecover, run: settle},
+	{name: "ack", method: http.MethodPost, path: spoolPath + "/ack", scope: ScopeReceive, headers: takesLease, query: paramRepeatable.bit(), lane: laneSettlements, command: fsm.OpAck, run: settle},
+	{name: "nack", method: http.MethodPost, path: spoolPath + "/nack", scope: ScopeReceive, headers: takesLease | takesDelay | takesReason, query: paramRepeatable.bit(), lane: laneSettlements, command: fsm.OpNack, run: settle},
+	{name: "release", method: http.MethodPost, path: spoolPath + "/release", scope: ScopeReceive, headers: takesLease | takesDelay, query: paramRepeatable.bit(), lane: laneSettlements, command: fsm.OpRelease, run: settle},
+	{name: "postpone", method: http.MethodPost, path: spoolPath + "/postpone", scope: ScopeReceive, headers: takesLease | takesDelay | takesReason, query: paramRepeatable.bit(), lane: laneSettlements, command: fsm.OpRelease, run: settle},
+	{name: "take_back", method: http.MethodPost, path: spoolPath + "/take-back", scope: ScopeReceive, headers: takesHandle | takesDelay, lane: laneSettlements, command: fsm.OpRelease, run: settle},
+	{name: "fail", method: http.MethodPost, path: spoolPath + "/fail", scope: ScopeReceive, headers: takesLease | takesReason, query: paramRepeatable.bit(), lane: laneSettlements, command: fsm.OpFail, run: settle},
+	{name: "discard", method: http.MethodPost, path: spoolPath + "/discard", scope: ScopeReceive, headers: takesLease | takesHandle, query: paramRepeatable.bit(), lane: laneSettlements, command: fsm.OpDiscard, run: settle},
+	{name: "renew", method: http.MethodPost, path: spoolPath + "/renew", scope: ScopeReceive, headers: takesLease, query: paramLease.bit(), lane: laneSettlements, command: fsm.OpRenew, run: settle},
+	{name: "recover", method: http.MethodPost, path: spoolPath + "/recover", scope: ScopeReceive, headers: takesHandle | takesDelay, query: paramRestartRetention.bit(), lane: laneSettlements, command: fsm.OpRecover, run: settle},
+	{name: "run_now", method: http.MethodPost, path: spoolPath + "/run-now", scope: ScopeReceive, headers: takesHandle, lane: laneSettlements, command: fsm.OpRecover, run: settle},
 	{name: "inspect", method: http.MethodPost, path: spoolPath + "/inspect", scope: ScopeReceive, orScope: ScopePeek, headers: takesHandle, query: paramConsistency.bit(), run: inspect},
 	{name: "preview", method: http.MethodPost, path: spoolPath + "/preview", scope: ScopeReceive, orScope: ScopePeek, headers: takesHandle, query: paramConsistency.bit(), run: inspect},
 	{name: "ack_and_send", method: http.MethodPost, path: spoolPath + "/ack-and-send", scope: ScopeSend | ScopeReceive,
-		headers: takesLease | takesTarget | takesMessage, query: paramHandle.bit() | paramRepeatable.bit(), body: bodyPayload, run: ackAndSend},
+		headers: takesLease | takesTarget | takesMessage, query: paramHandle.bit() | paramRepeatable.bit(), body: bodyPayload, lane: laneAckAndSend, run: ackAndSend},
 
 	{name: "send_batch", method: http.MethodPost, path: queuePath + "/send-batch", scope: ScopeSend, query: paramHandle.bit(), body: bodyBatch, run: sendBatch},
 	{name: "receive_batch", method: http.MethodPost, path: queuePath + "/recv-batch", scope: ScopeReceive, query: paramMax.bit() | paramWait.bit() | receiveOptions | paramPerGroup.bit() | paramLeasesOnly.bit(), run: receiveBatch},
-	{name: "settle_batch", method: http.MethodPost, path: spoolPath + "/settle-batch", scope: ScopeReceive, query: paramRepeatable.bit(), body: bodyBatch, run: settleBatch},
+	{name: "settle_batch", method: http.MethodPost, path: spoolPath + "/settle-batch", scope: ScopeReceive, query: paramRepeatable.bit(), body: bodyBatch, lane: laneSettlements, run: settleBatch},
 
 	{name: "cluster_overview", method: http.MethodGet, path: clusterPath, cluster: true, scope: ScopeAdmin, run: clusterOverview},
 	{name: "cluster_remove", method: http.MethodDelete, path: clusterPath + "/nodes/:node", cluster: true, scope: ScopeAdmin, query: paramInstance.bit(), run: removeNode},

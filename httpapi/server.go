@@ -23,8 +23,7 @@ import (
 	"github.com/spoolraft/spoolraft/budget"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/apikey"
-	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/sigv4"
-	"github.com/spoolraft/spoolraft/httpapi/plain"
+	"github.com/spoolraft/spoolraft/httpapi/internal/conns"
 )
 
 // DefaultMaxPayloadBytes is the largest payload unless configured otherwise.
@@ -40,9 +39,6 @@ const (
 	// longest long poll, the call to the Broker and writing the response. A large transfer restarts it with
 	// each piece.
 	writeTimeout = bodyTimeout + maxWaitSeconds*time.Second + brokerTimeout + 30*time.Second
-	// closingTimeout is how long a shutdown waits for clients to read the responses of long polls whose
-	// connections were taken from net/http (see [plain.Parked]).
-	closingTimeout = 5 * time.Second
 )
 
 // Config configures a [Server].
@@ -61,7 +57,7 @@ type Config struct {
 	Memory          *budget.Memory // the memory budget of the process, or nil for no limit
 
 	// SpareConnections is the number of connections beyond MaxConnections for health checks, and for clients
-	// that have yet to present an API key. There are at least [plain.SpareConnections].
+	// that have yet to present an API key. There are at least [conns.SpareConnections].
 	SpareConnections int
 	TrustedProxies   *Proxies // nil ignores X-Forwarded-For
 
@@ -95,7 +91,7 @@ type Server struct {
 	metricsPlain, metricsCompressed *metricsPage
 	tracer                          trace.Tracer
 	profiler                        http.Handler
-	clients                         *plain.Clients
+	clients                         *conns.Clients
 	proxies                         *Proxies
 	bodies, items, responses        *budget.Pool
 	memory                          *budget.Memory
@@ -103,8 +99,7 @@ type Server struct {
 	maxBatchBytes                   int64 // limits the body of a batch request
 	maxDeliveredBytes               int64 // limits the payloads of a batch response
 	version                         string
-	bodyTimeout                     time.Duration
-	parkAfter                       time.Duration
+	bodyTimeout, admissionTimeout   time.Duration
 
 	echo     *echo.Echo
 	allow    map[string]string // the Allow header for each route's path
@@ -128,22 +123,22 @@ var errDraining = errors.New("the server is shutting down")
 // New returns a server, or an error if the configuration is invalid.
 func New(config Config) (*Server, error) {
 	s := &Server{
-		broker:          config.Broker,
-		hideLeader:      config.HideLeader,
-		cluster:         config.Cluster,
-		channels:        config.Channels,
-		keys:            apikey.NewStore(config.Broker, config.Keys, config.SQSKeys),
-		anyKey:          config.AnyKey,
-		maxPayloadBytes: config.MaxPayloadBytes,
-		logger:          config.Logger,
-		accessLog:       config.AccessLog && config.Logger != nil,
-		registry:        config.Metrics,
-		tracer:          config.Tracer,
-		profiler:        config.Profiler,
-		proxies:         config.TrustedProxies,
-		version:         config.Version,
-		bodyTimeout:     bodyTimeout,
-		parkAfter:       parkAfter,
+		broker:           config.Broker,
+		hideLeader:       config.HideLeader,
+		cluster:          config.Cluster,
+		channels:         config.Channels,
+		keys:             apikey.NewStore(config.Broker, config.Keys, config.SQSKeys),
+		anyKey:           config.AnyKey,
+		maxPayloadBytes:  config.MaxPayloadBytes,
+		logger:           config.Logger,
+		accessLog:        config.AccessLog && config.Logger != nil,
+		registry:         config.Metrics,
+		tracer:           config.Tracer,
+		profiler:         config.Profiler,
+		proxies:          config.TrustedProxies,
+		version:          config.Version,
+		bodyTimeout:      bodyTimeout,
+		admissionTimeout: admissionTimeout,
 	}
 	switch {
 	case s.broker == nil:
@@ -187,16 +182,12 @@ func New(config Config) (*Server, error) {
 		}
 	}
 	s.draining, s.drain = context.WithCancelCause(context.Background())
-	s.clients, err = plain.NewClients(plain.Config{
-		Times:          plain.Times{Header: readHeaderTimeout, Idle: idleTimeout, Write: writeTimeout, Closing: closingTimeout, LastCalls: brokerTimeout},
+	s.clients, err = conns.NewClients(conns.Config{
+		HeaderTimeout:  readHeaderTimeout,
 		MaxConnections: config.MaxConnections,
 		Spare:          config.SpareConnections,
-		Headers:        append([]string{headerDelay, headerDedupString, headerDedupHash, headerLease, headerHandle, headerQueue, headerTopic, headerAttributes, headerGroup, headerTenant, headerDeliverAt, headerPriority, headerReason, echo.HeaderXForwardedFor}, sigv4.Headers...),
 		Memory:         s.memory,
-		Logger:         s.logger,
 		Metrics:        s.registry,
-		Draining:       s.draining,
-		Drain:          func() { s.drain(errDraining) },
 	})
 	if err != nil {
 		return nil, err
@@ -220,10 +211,17 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.echo.ServeHTTP(w, r)
 }
 
-// Listener wraps l in the fast path of package plain, which passes simple requests directly to the
-// server's Handler and all others to net/http. The server must come from HTTPServer or TLSServer.
+// Listener wraps l, so that its connections count against the limits. The server must come from HTTPServer or TLSServer.
 func (s *Server) Listener(l net.Listener, server *http.Server) net.Listener {
-	return s.clients.Listener(l, server)
+	return s.clients.Listener(l, server.TLSConfig != nil)
+}
+
+// ConnectionBytes returns the estimate for the memory of a client's connection. Its requests are counted apart from it.
+func ConnectionBytes(encrypted bool) budget.Size {
+	if encrypted {
+		return conns.EncryptedConnectionBytes
+	}
+	return conns.ConnectionBytes
 }
 
 // Counted returns a handler whose requests count against the memory budget. A program that replaces the Handler of
@@ -240,8 +238,8 @@ func (s *Server) HTTPServer() *http.Server {
 		ReadHeaderTimeout: readHeaderTimeout,
 		WriteTimeout:      writeTimeout,
 		IdleTimeout:       idleTimeout,
-		ConnState:         plain.ConnState,
-		ConnContext:       plain.ConnContext,
+		ConnState:         conns.ConnState,
+		ConnContext:       conns.ConnContext,
 		BaseContext:       func(net.Listener) context.Context { return s.draining },
 		ErrorLog:          s.connectionLog,
 	}
@@ -262,6 +260,9 @@ func (s *Server) TLSServer(config *tls.Config) *http.Server {
 	h := s.HTTPServer()
 	h.TLSConfig = config.Clone()
 	h.TLSConfig.NextProtos = []string{"h2", "http/1.1", "http/1.0"} // net/http would omit HTTP/1.0.
-	h.HTTP2 = &http.HTTP2Config{MaxConcurrentStreams: maxStreams, MaxReadFrameSize: maxFrameBytes, MaxReceiveBufferPerConnection: plain.StreamWindow}
+	h.HTTP2 = &http.HTTP2Config{
+		MaxConcurrentStreams: maxStreams, MaxReadFrameSize: maxFrameBytes,
+		MaxReceiveBufferPerConnection: conns.ConnectionWindow, MaxReceiveBufferPerStream: conns.StreamWindow,
+	}
 	return h
 }

@@ -41,7 +41,7 @@ func settle(c *request) *problem {
 
 func inspect(c *request) *problem {
 	// Each request gets its own copy of a payload that is compressed or on disk.
-	if !c.responseMemory.Grow(c.s.maxPayloadBytes, c.s.maxPayloadBytes, memoryTimeout) {
+	if !c.responseMemory.Grow(c.s.maxPayloadBytes, c.s.maxPayloadBytes, c.admission.Deadline) {
 		return problemOfError(errNoMemory)
 	}
 	answer, p := c.read(fsm.Query{Kind: fsm.QueryInspect, Token: c.token, Follow: c.op.name == "preview"})

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/spoolraft/spoolraft/httpapi/plain"
+	"github.com/spoolraft/spoolraft/httpapi/internal/conns"
 )
 
 // TestResponseBeforeTheBody checks that an early error reaches a client that reads only after
@@ -30,7 +30,7 @@ func TestResponseBeforeTheBody(t *testing.T) {
 				closed := make(chan struct{})
 				note := func(s *http.Server) {
 					s.ConnState = func(conn net.Conn, state http.ConnState) {
-						plain.ConnState(conn, state)
+						conns.ConnState(conn, state)
 						if state == http.StateClosed {
 							close(closed)
 						}

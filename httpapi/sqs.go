@@ -75,7 +75,7 @@ func (s *Server) addSQSOperation(action *sqs.Action) {
 	op := &operation{
 		name:   service + strings.ToLower(capital.ReplaceAllString(action.Name, "_$0")),
 		method: http.MethodPost, path: "Amazon" + strings.ToUpper(service) + "." + action.Name,
-		scope: scopes.all, orScope: scopes.orAny, body: bodySQS,
+		scope: scopes.all, orScope: scopes.orAny, body: bodySQS, lane: laneOf(action.Native),
 	}
 	s.sqs.operations[action] = op
 	s.metrics.add(op)

@@ -381,7 +381,6 @@ func TestSQSLongPollOutwaitsARateLimit(t *testing.T) {
 
 func TestSQSLongPollEndsAtShutdown(t *testing.T) {
 	r := newSQSRig(t)
-	r.parkAfter = 0
 	server := httptest.NewUnstartedServer(nil)
 	server.Config = r.HTTPServer()
 	server.Config.Handler, server.Listener = r.SQSHandler(), r.Listener(server.Listener, server.Config)

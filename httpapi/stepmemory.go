@@ -1,8 +1,14 @@
 package httpapi
 
-import "time"
+import (
+	"time"
+
+	"github.com/spoolraft/spoolraft/budget"
+)
 
 const (
+	// stepsPercent is how much of the memory for requests may be in use after a step has borrowed some.
+	stepsPercent = 90
 	// borrowInterval is how often a step that waits for memory tries to borrow it again.
 	borrowInterval = 100 * time.Millisecond
 	// connectionTimeout is how long a delivery waits for the memory of a connection. It is short, because the waiting
@@ -57,7 +63,7 @@ func (m *stepMemory) Reserve(bytes int, timeout time.Duration) bool {
 	deadline := time.Now().Add(timeout)
 	for {
 		left := time.Until(deadline)
-		granted := m.borrow(int64(bytes)) || m.c.responseMemory.Exceed(int64(bytes), min(left, borrowInterval))
+		granted := m.borrow(int64(bytes)) || m.c.responseMemory.Exceed(int64(bytes), budget.Within(min(left, borrowInterval)))
 		if granted || left <= borrowInterval {
 			return granted
 		}
@@ -66,9 +72,8 @@ func (m *stepMemory) Reserve(bytes int, timeout time.Duration) bool {
 
 func (m *stepMemory) borrow(bytes int64) bool {
 	c := m.c
-	c.beginHold()
 	pieceAndWhole := 2 * bytes
-	borrowed := c.hold.Claim(c.owner) && c.hold.Borrow(pieceAndWhole)
+	borrowed := c.hold.HasSpare(pieceAndWhole, stepsPercent) && c.hold.Grow(pieceAndWhole)
 	if borrowed {
 		m.pieces += bytes
 	}

@@ -5,10 +5,7 @@ import (
 	"context"
 	"io"
 	"net/http"
-	"runtime"
 	"time"
-
-	"github.com/spoolraft/spoolraft/httpapi/plain"
 )
 
 const (
@@ -40,7 +37,8 @@ func (i *Injector) delay(r *http.Request, p *plan, rules []*rule) {
 	for _, delaying := range rules {
 		waited += pause(r.Context(), delaying)
 	}
-	if waited == 0 || p.send == "" || hasLeft(r) {
+	hasLeft := r.Context().Err() != nil
+	if waited == 0 || p.send == "" || hasLeft {
 		return
 	}
 	i.mu.Lock()
@@ -74,13 +72,6 @@ func pause(ctx context.Context, r *rule) time.Duration {
 			}
 		}
 	}
-}
-
-// hasLeft reports whether the client may have disconnected. A [plain.Conn] cannot detect a disconnect on
-// Windows, so there hasLeft returns true for every request that arrived on a plain.Conn.
-func hasLeft(r *http.Request) bool {
-	conn := plain.Of(r)
-	return r.Context().Err() != nil || conn != nil && (runtime.GOOS == "windows" || conn.IsGone())
 }
 
 // forget removes a finished request from the table of sends in progress. The plan p holds the faults that

@@ -107,7 +107,7 @@ type server struct {
 func newServer(t *testing.T, change ...func(*httpapi.Config)) *server {
 	t.Helper()
 	s := unstarted(t, change...)
-	s.Listener = s.api.Listener(s.port, s.Config) // As in production, this listener serves simple requests itself and passes only the others to net/http.
+	s.Listener = s.api.Listener(s.port, s.Config)
 	s.Start()
 	return s
 }

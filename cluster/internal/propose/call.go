@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/spoolraft/spoolraft/budget"
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
@@ -85,6 +86,27 @@ func (c *call) settle(slot int, r fsm.Result, err error) {
 	if done {
 		close(c.done)
 	}
+}
+
+// awaitAdmission waits for the outcomes of a round that begins with the given item, but only until the deadline. If that
+// item is still queued by then, it withdraws the round, and reports false.
+func (c *call) awaitAdmission(ctx context.Context, first *Item, by *budget.Deadline) bool {
+	if by.Await(c.done, ctx.Done()) || first.state.Load() != itemQueued {
+		return true
+	}
+	for slot := len(c.items) - 1; slot >= first.slot; slot-- { // In this order, no item is proposed behind a withdrawn one.
+		if i := &c.items[slot]; c.isPending(slot) && i.withdraw() {
+			i.endSpan(errNotAdmitted)
+			c.settle(slot, fsm.Result{}, errNotAdmitted)
+		}
+	}
+	return false
+}
+
+func (c *call) isPending(slot int) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.outs[slot].Err == errPending
 }
 
 // wait returns when every item has an outcome. If ctx ends first, it withdraws the items that are still

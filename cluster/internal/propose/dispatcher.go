@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/spoolraft/spoolraft/budget"
 	"github.com/spoolraft/spoolraft/cluster/internal/lifecycle"
 	"github.com/spoolraft/spoolraft/cluster/internal/raftview"
 	"github.com/spoolraft/spoolraft/fsm"
@@ -88,12 +89,15 @@ func (d *Dispatcher) doBundled(ctx context.Context, cmds []fsm.Command) ([]fsm.O
 // delay instead of errors. If only some of the commands fit into the leader's queue, dispatch offers the
 // rest in further rounds. It also repeats the commands whose permit was stale, if the permit can be renewed,
 // and those that got [fsm.CodeCatchingUp].
+//
+// If ctx has a deadline for admission, that ends the waits for a leader and in this node's queue.
 func (d *Dispatcher) dispatch(ctx context.Context, c *call) {
 	items := c.begin()
 	for _, i := range items {
 		i.cmd = i.cmd.Compressed()
 	}
 	again, holder := raftview.NewBackoff(), permit.Of(ctx)
+	admitBy := budget.TakeDeadline(ctx)
 	for begun := time.Now(); len(items) > 0; {
 		if !d.cfg.Requests.Enter() {
 			c.end(items, fsm.ErrClosed)
@@ -108,20 +112,30 @@ func (d *Dispatcher) dispatch(ctx context.Context, c *call) {
 			stamp(items, holder.Permit())
 		}
 		c.expect(items, id)
+		first := items[0]
 		d.cfg.Offer(ctx, items)
+		admitted := admitBy == nil || c.awaitAdmission(ctx, first, admitBy)
 		c.wait(ctx)
 		d.cfg.Requests.Exit()
 		renewed := holder != nil && c.renewPermit(ctx)
 		catchingUp := c.awaitsExpiries()
+		if !admitted {
+			return
+		}
 		var overflow bool
 		if items, overflow = c.again(items); overflow || renewed || catchingUp {
 			if !hasTimeForAnother(ctx, time.Since(begun)) {
 				return
 			}
 			begun, again = time.Now(), raftview.NewBackoff()
+			admitBy = nil // The call has started.
 			continue
 		}
-		if len(items) == 0 || time.Since(begun) > d.cfg.LeaderWait {
+		if len(items) == 0 {
+			return
+		}
+		tooLate := admitBy != nil && admitBy.Passed()
+		if tooLate || time.Since(begun) > d.cfg.LeaderWait {
 			for _, i := range items {
 				c.outs[i.slot].Err = d.cfg.Explain(c.outs[i.slot].Err)
 			}

@@ -20,6 +20,7 @@ var (
 	ErrBusy        error = fsm.NotAppliedError("too many commands are waiting")
 	ErrDiskFull    error = fsm.NotAppliedError("the leader's disk is nearly full")
 	errCancelled   error = fsm.NotAppliedError("the request timed out or was cancelled while it waited for the leader")
+	errNotAdmitted error = fsm.NotAppliedError("too many commands are waiting ahead of this request")
 	ErrClocks      error = fsm.NotAppliedError("the clocks of its nodes disagree")
 	ErrCritical    error = fsm.NotAppliedError("a node has almost no memory left. Plain receives and settlements still work, and free memory")
 	ErrUnexplained error = fsm.NotAppliedError("the leader rejected the request without saying why")

@@ -2,7 +2,7 @@ package server
 
 import (
 	"github.com/spoolraft/spoolraft/budget"
-	"github.com/spoolraft/spoolraft/httpapi/plain"
+	"github.com/spoolraft/spoolraft/httpapi"
 )
 
 // These are the minimum and maximum number of file descriptors that are reserved for the log, snapshots
@@ -13,8 +13,8 @@ const (
 	maxOwnFiles = 1000
 )
 
-// Client connections may use a quarter of the memory budget. Package plain counts what their requests
-// take beyond that.
+// Client connections may use a quarter of the memory budget. What their requests take beyond that is counted
+// separately.
 const connectionsPart = 4
 
 // Connections that have yet to authenticate get an eighth as many places again as the node can afford, so
@@ -38,10 +38,7 @@ func connectionLimits(asked int, memory budget.Size, encrypted bool) (limit, spa
 // connectionsAllowed returns the requested connection limit, lowered if necessary to fit the memory budget
 // and the open file limit. A limit of 0 means unlimited.
 func connectionsAllowed(asked int, memory budget.Size, encrypted bool) int {
-	each := budget.Size(plain.ConnectionBytes)
-	if encrypted {
-		each = plain.EncryptedConnectionBytes
-	}
+	each := httpapi.ConnectionBytes(encrypted)
 	if most := int(memory / connectionsPart / each); memory > 0 && (asked == 0 || most < asked) {
 		asked = most
 	}

@@ -1,9 +1,11 @@
-package plain
+package conns
 
 import (
 	"net"
 	"sync/atomic"
 	"time"
+
+	"github.com/spoolraft/spoolraft/budget"
 )
 
 // These limits apply to what a client sends after the server has decided to close its
@@ -26,6 +28,8 @@ type socket struct {
 	usedAt    atomic.Int64 // time.Since(epoch) when the connection was opened or last passed to [Clients.Claim]
 
 	head         head
+	records      records      // only Read uses it
+	hold         *budget.Hold // the memory of the current HTTP/1 request
 	streams      atomic.Int32 // the HTTP/2 requests in progress
 	uploads      uploads
 	writingSince atomic.Int64  // over HTTP/2, time.Since(epoch) when the current write began, or 0
@@ -59,14 +63,18 @@ func (s *socket) Read(p []byte) (int, error) {
 	s.responded.Store(false)
 	counted := s.countHead()
 	if demanding := counted || s.streams.Load() >= busyStreams; demanding {
-		s.clients.memory.AwaitLeavers(s.cut, s.clients.Header)
+		s.clients.memory.AwaitLeavers(s.cut, s.clients.headerTimeout)
 	}
 	if s.interrupted.Load() {
 		s.head.forget()
 		return 0, &net.OpError{Op: "read", Net: "tcp", Err: net.ErrClosed}
 	}
 	n, err := s.TCPConn.Read(p)
-	s.head.add(n)
+	if s.encrypted {
+		s.head.add(s.records.complete(p[:n]))
+	} else {
+		s.head.add(n)
+	}
 	if err != nil {
 		s.head.forget()
 	}
@@ -97,7 +105,7 @@ func (s *socket) hasWrittenFor(d time.Duration) bool {
 func (s *socket) Interrupt() {
 	if !s.interrupted.Swap(true) {
 		close(s.cut)
-		s.clients.CountRefused()
+		s.clients.refused.Inc()
 		go s.TCPConn.Close() // It waits for a read or write in progress.
 	}
 }

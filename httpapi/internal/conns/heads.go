@@ -1,4 +1,4 @@
-package plain
+package conns
 
 import (
 	"crypto/tls"
@@ -26,7 +26,7 @@ type head struct {
 	arrived     atomic.Int64
 
 	mu      sync.Mutex
-	hold    *budget.Hold
+	hold    budget.Hold // in use while counted is positive
 	counted int64
 }
 
@@ -57,8 +57,9 @@ func (h *head) forget() {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.hold.Release()
-	h.hold = nil
+	if h.counted > 0 {
+		h.hold.Release()
+	}
 	h.counted = 0
 }
 
@@ -69,11 +70,11 @@ func (s *socket) countHead() bool {
 	if s.encrypted {
 		free = handshakeBytes
 	}
-	if h.arrived.Load() <= free {
+	if s.clients.memory == nil || h.arrived.Load() <= free {
 		return false
 	}
 	multiplexed := h.multiplexed.Load()
-	if multiplexed && s.uploads.any() { // The bytes are probably those of a body.
+	if multiplexed && s.uploads.number() > 0 { // The bytes are probably those of a body.
 		h.forget()
 		return false
 	}
@@ -84,10 +85,10 @@ func (s *socket) countHead() bool {
 		bytes = min(bytes, maxStreamHeadBytes)
 	}
 	if bytes <= h.counted {
-		return h.hold != nil
+		return h.counted > 0
 	}
-	if h.hold == nil {
-		h.hold = s.clients.memory.Hold(s.address, bytes, s)
+	if h.counted == 0 {
+		s.clients.memory.Begin(&h.hold, s.address, bytes, s)
 	} else {
 		h.hold.Add(bytes - h.counted)
 	}

@@ -1,4 +1,4 @@
-package plain
+package conns
 
 import (
 	"context"
@@ -13,8 +13,9 @@ import (
 // counts what has arrived.
 
 const (
-	// requestBytes is the memory of a request without its headers and body: a stack, and the state of net/http or
-	// the buffer of the fast path.
+	// ShortBytes is the length up to which a body or a response counts as a part of its request, and never waits for memory.
+	ShortBytes = 4 << 10
+	// requestBytes is the memory of a request without its headers and body: a stack, and the state of net/http.
 	requestBytes = 27 << 10
 	// afterBodyBytes is the part of requestBytes that a request takes only after it has read its body: a larger stack, and its command.
 	afterBodyBytes = 10 << 10
@@ -31,49 +32,36 @@ const (
 	burstBytes = 512
 )
 
-type holdKey struct{}
+type streamKey struct{}
 
-// HoldOf returns the memory that is counted for a request. It is nil for a short request on the fast path or over
-// HTTP/1 with TLS, which needs no more than its connection is allowed.
+// HoldOf returns the memory that is counted for a request, or nil if [Clients.Counted] does not count it.
 func HoldOf(r *http.Request) *budget.Hold {
-	if conn := Of(r); conn != nil {
-		return conn.hold
+	if st, ok := r.Context().Value(streamKey{}).(*stream); ok {
+		return &st.hold
 	}
-	switch v := r.Context().Value(holdKey{}).(type) {
-	case *budget.Hold:
-		return v
-	case *stream:
-		return &v.hold
+	if s := socketOf(r); s != nil {
+		return s.hold
 	}
 	return nil
 }
 
 // EndBody declares that no more of a request's body waits in a buffer, because the handler has read it or discards it.
-// It reports whether there is memory to carry out the request.
-func EndBody(r *http.Request) bool {
-	if r.ProtoMajor != 2 {
-		return true
-	}
-	st, ok := r.Context().Value(holdKey{}).(*stream)
+func EndBody(r *http.Request) {
+	st, ok := r.Context().Value(streamKey{}).(*stream)
 	if !ok {
-		return true
+		return
 	}
-	if st.isUpload {
-		st.socket.uploads.end(st)
-	}
-	bytes := st.laterBytes
-	st.laterBytes = 0
-	return bytes == 0 || st.hold.Proceed(bytes)
+	st.socket.head.forget() // What has arrived last was the body.
+	st.endUpload()
 }
 
-// NewHold begins to count the memory of a request without a hold, which has turned out to need more. The
-// caller must release the hold. It is nil for a request that this package has not accepted.
-func NewHold(r *http.Request) *budget.Hold {
-	s := socketOf(r)
-	if s == nil {
-		return nil
+// BytesAfterBody returns the memory that a request takes once it has read its body, and that its hold lacks until then.
+// Some HTTP/2 clients send the headers of thousands of requests before any body.
+func BytesAfterBody(r *http.Request) int64 {
+	if r.ProtoMajor == 2 && r.ContentLength != 0 {
+		return afterBodyBytes
 	}
-	return s.clients.memory.Hold(s.address, requestBytes, s)
+	return 0
 }
 
 // Counted returns a handler that counts the memory of each request while it runs.
@@ -82,14 +70,13 @@ func (c *Clients) Counted(next http.Handler) http.Handler {
 		return next
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if conn := Of(r); conn != nil {
-			conn.serveCounted(next, w, r)
-		} else if s := socketOf(r); s == nil {
+		switch s := socketOf(r); {
+		case s == nil:
 			next.ServeHTTP(w, r)
-		} else if r.ProtoMajor == 2 {
+		case r.ProtoMajor == 2:
 			s.serveStream(next, w, r)
-		} else {
-			s.serveEncrypted(next, w, r)
+		default:
+			s.serveRequest(next, w, r)
 		}
 	})
 }
@@ -105,35 +92,16 @@ func headerBytes(r *http.Request) int64 {
 	return int64(bytes + fieldBytes*len(r.Trailer))
 }
 
-// serveCounted serves a request without TLS. [Conn.Park] may take over its hold.
-func (c *Conn) serveCounted(next http.Handler, w http.ResponseWriter, r *http.Request) {
-	if c.short {
-		next.ServeHTTP(w, r)
-		return
-	}
-	hold := c.clients.memory.Hold(c.address, requestBytes+headerBytes(r), c.socket)
-	c.hold = hold
-	parked := false
-	c.parked = &parked
-	defer func() {
-		if !parked { // Otherwise, the connection now belongs to another goroutine.
-			c.hold = nil
-			hold.Release()
-		}
-	}()
-	next.ServeHTTP(w, r)
-}
-
-// serveEncrypted serves an HTTP/1 request over TLS. The limit on connections already allows for its requestBytes.
-func (s *socket) serveEncrypted(next http.Handler, w http.ResponseWriter, r *http.Request) {
+// serveRequest serves an HTTP/1 request.
+func (s *socket) serveRequest(next http.Handler, w http.ResponseWriter, r *http.Request) {
 	bytes := headerBytes(r)
-	if bytes <= MaxBytes {
-		next.ServeHTTP(w, r)
-		return
+	if !s.encrypted {
+		bytes += requestBytes
 	}
-	hold := s.clients.memory.Hold(s.address, bytes, s)
-	defer hold.Release()
-	next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), holdKey{}, hold)))
+	s.hold = new(budget.Hold)
+	s.clients.memory.Begin(s.hold, s.address, bytes, s)
+	defer s.hold.Release()
+	next.ServeHTTP(w, r)
 }
 
 // serveStream serves an HTTP/2 request.
@@ -141,11 +109,8 @@ func (s *socket) serveStream(next http.Handler, w http.ResponseWriter, r *http.R
 	st := &stream{Context: r.Context(), socket: s, w: w}
 	st.request = *r.WithContext(st)
 	defer st.end()
-	if r.ContentLength != 0 { // Some clients send the headers of thousands of requests before any body.
-		st.laterBytes = afterBodyBytes
-	}
-	bytes := requestBytes - st.laterBytes + headerBytes(r)
-	st.isUpload = r.ContentLength < 0 || r.ContentLength > MaxBytes
+	bytes := requestBytes - BytesAfterBody(r) + headerBytes(r)
+	st.isUpload = r.ContentLength < 0 || r.ContentLength > ShortBytes
 	if !st.isUpload {
 		bytes += r.ContentLength
 	}
@@ -156,7 +121,7 @@ func (s *socket) serveStream(next http.Handler, w http.ResponseWriter, r *http.R
 	s.head.forget()
 	if st.isUpload {
 		s.uploads.begin(st, r.ContentLength)
-		defer s.uploads.end(st)
+		defer st.endUpload()
 	}
 	next.ServeHTTP(w, &st.request)
 	// net/http would send the rest after the hold has ended, and a client could make that take minutes.
@@ -168,19 +133,25 @@ func (s *socket) serveStream(next http.Handler, w http.ResponseWriter, r *http.R
 // stream is an HTTP/2 request in progress. It is also that request's context, so that all of it takes one allocation.
 type stream struct {
 	context.Context
-	request    http.Request
-	socket     *socket
-	hold       budget.Hold
-	isUpload   bool  // whether the body is long enough to be counted by [uploads]
-	laterBytes int64 // what [EndBody] adds to the hold
+	request  http.Request
+	socket   *socket
+	hold     budget.Hold
+	isUpload bool // whether [uploads] counts the body, because it is long and has not ended
 
 	mu sync.Mutex
 	w  http.ResponseWriter // nil once the request has ended
 }
 
+func (st *stream) endUpload() {
+	if st.isUpload {
+		st.isUpload = false
+		st.socket.uploads.end(st)
+	}
+}
+
 // Value implements [context.Context].
 func (st *stream) Value(key any) any {
-	if key == (holdKey{}) {
+	if key == (streamKey{}) {
 		return st
 	}
 	return st.Context.Value(key)

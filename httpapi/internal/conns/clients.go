@@ -1,8 +1,6 @@
-package plain
+package conns
 
 import (
-	"context"
-	"log/slog"
 	"net"
 	"net/http"
 	"sync"
@@ -18,7 +16,7 @@ import (
 // have taken all regular connections, because the node is still healthy then.
 const SpareConnections = 16
 
-// These are the estimates for the memory of a connection with a waiting long poll.
+// These are the estimates for the memory of a connection. That of an encrypted one includes an HTTP/1 request.
 const (
 	ConnectionBytes          = 20 << 10
 	EncryptedConnectionBytes = 60 << 10
@@ -29,37 +27,19 @@ const leavingTime = time.Second
 
 // Config configures [Clients].
 type Config struct {
-	Times
+	HeaderTimeout  time.Duration  // how long a client may take to send the headers of a request
 	MaxConnections int            // 0 means no limit
 	Spare          int            // the connections beyond the limit, if that is more than [SpareConnections]
-	Headers        []string       // the API's frequent request headers
 	Memory         *budget.Memory // nil for no limit
-	Logger         *slog.Logger
 	Metrics        prometheus.Registerer
-	Draining       context.Context // canceled when the server shuts down
-	Drain          func()          // cancels Draining
-}
-
-// Times holds the timeouts for clients and for the server's shutdown.
-type Times struct {
-	Header time.Duration // how long a new connection may take to send its first request
-	Idle   time.Duration // between two requests
-	Write  time.Duration // from the end of the request's headers until the client has read the response
-	// Closing is how long clients may take at a shutdown to read the responses to their long polls. LastCalls
-	// is how long requests in progress may take to finish at a shutdown.
-	Closing, LastCalls time.Duration
 }
 
 // Clients tracks the client connections of all listeners.
 type Clients struct {
-	Times
-	limit, spare int
-	refused      prometheus.Counter
-	headerNames  map[string]string // maps spellings of well-known header names to their canonical form; see [namesOf]
-	memory       *budget.Memory
-	logger       *slog.Logger
-	draining     context.Context
-	drain        func()
+	headerTimeout time.Duration
+	limit, spare  int
+	refused       prometheus.Counter
+	memory        *budget.Memory
 
 	mu               sync.Mutex
 	bytes            int64  // the estimate for all connections
@@ -69,18 +49,14 @@ type Clients struct {
 // NewClients returns an empty connection tracker.
 func NewClients(config Config) (*Clients, error) {
 	c := &Clients{
-		Times: config.Times,
-		limit: config.MaxConnections,
-		spare: max(config.Spare, SpareConnections),
+		headerTimeout: config.HeaderTimeout,
+		limit:         config.MaxConnections,
+		spare:         max(config.Spare, SpareConnections),
 		refused: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "spoolraft_http_connections_refused_total",
 			Help: "Client connections rejected, or closed in favor of another client, because the limit on connections or on their memory was reached.",
 		}),
-		headerNames: namesOf(config.Headers),
-		memory:      config.Memory,
-		logger:      config.Logger,
-		draining:    config.Draining,
-		drain:       config.Drain,
+		memory: config.Memory,
 	}
 	open := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "spoolraft_http_connections",
@@ -106,10 +82,6 @@ func (c *Clients) Bytes() int64 {
 	return c.bytes
 }
 
-// CountRefused counts, in a metric, a connection that was rejected or closed because the connection limit
-// was reached.
-func (c *Clients) CountRefused() { c.refused.Inc() }
-
 // enter registers a new connection. The connection counts against the client's address until an
 // authenticated request uses it. If the connection limit and the spare connections beyond it are used up,
 // enter first closes another connection that has not authenticated. A client without an API key therefore
@@ -122,7 +94,7 @@ func (c *Clients) enter(conn *net.TCPConn, encrypted bool) *socket {
 	if c.limit > 0 && c.byKey.total+c.byAddress.total >= c.limit+c.spare {
 		other, _ := c.byAddress.leastNeeded()
 		c.remove(other)
-		c.CountRefused()
+		c.refused.Inc()
 		_ = other.TCPConn.Close()
 	}
 	c.byAddress.add(s, s.address)
@@ -150,7 +122,7 @@ func (c *Clients) Claim(r *http.Request, key uint64) bool {
 		return false // The connection is closed.
 	}
 	if s.in == &c.byAddress && c.limit > 0 && c.byKey.total >= c.limit {
-		c.CountRefused()
+		c.refused.Inc()
 		other, count := c.byKey.leastNeeded()
 		if count <= len(c.byKey.sockets[key])+1 {
 			return false

@@ -1,0 +1,7 @@
+package conns
+
+import "net/http"
+
+// IsReset always reports false on Windows. A message that is leased to a disconnected client therefore returns to
+// its queue only when the lease ends.
+func IsReset(*http.Request) bool { return false }

@@ -14,7 +14,7 @@ var (
 	placesOfASentField = []string{
 		"fsm/command_valid.go", "fsm/wire_options.go", "fsm/version.go", "fsm/version_needs_test.go", "fsm/model/bounds.go",
 		"cluster/internal/sim/author.go",
-		"httpapi/headers.go", "httpapi/server.go", "httpapi/openapi.yaml", "httpapi/internal/input/send.go",
+		"httpapi/headers.go", "httpapi/openapi.yaml", "httpapi/internal/input/send.go",
 		"httpapi/internal/batch/json.go", "httpapi/internal/batch/binary.go", "httpapi/internal/batch/FORMAT.md",
 		"client/send.go", "client/binary.go",
 		"clients/python/src/spoolraft/_client.py", "clients/python/src/spoolraft/_messages.py", "clients/python/src/spoolraft/_requests.py",

@@ -43,6 +43,17 @@ func TestACallThatIsStillQueuedAtItsDeadlineIsWithdrawn(t *testing.T) {
 	}
 }
 
+// If the queue kept the withdrawn sends, their keys would still be in flight.
+func TestTheRetryOfAWithdrawnCallTakesItsPlace(t *testing.T) {
+	b := testBatcher()
+	d := dispatcherThatOffers(t, func(items []*Item) { b.Submit(items...) })
+	for range 3 {
+		if out := d.DoAll(overdue(t), unbundled())[0]; out.Err != errNotAdmitted || len(b.queue.items) != len(unbundled()) {
+			t.Fatalf("the send ended with %v and %v, and %d are queued", out.Err, out.Result.Code, len(b.queue.items))
+		}
+	}
+}
+
 func TestACallThatHasStartedOutlastsItsDeadline(t *testing.T) {
 	c := newCall(3, nil)
 	for i, cmd := range unbundled() {

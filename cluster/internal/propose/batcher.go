@@ -140,6 +140,7 @@ func (b *Batcher) Submit(items ...*Item) (allQueued bool) {
 	var refused []refusal
 	var overflowed callID // Once a command of a DoAll call does not fit into the queue, the call's later commands are rejected too, to keep them in order.
 	b.mu.Lock()
+	b.queue.dropWithdrawn()
 	for i := range b.queue.pace.withLanes(items) {
 		switch {
 		case !b.open:

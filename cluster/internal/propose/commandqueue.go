@@ -50,6 +50,19 @@ func (q *commandQueue) count(i *Item, sign int) {
 	}
 }
 
+// dropWithdrawn removes the oldest items if their callers have withdrawn them. No request accounts for their memory
+// any longer, and they are no part of the backlog.
+func (q *commandQueue) dropWithdrawn() {
+	for len(q.items) > 0 && q.items[0].state.Load() == itemWithdrawn {
+		i := q.items[0]
+		q.items[0] = nil
+		q.items = q.items[1:]
+		q.count(i, -1)
+		q.pace.abandon(i.mark)
+		i.leave()
+	}
+}
+
 // drain empties the queue and returns its items. It does not claim them with [Item.take], so they may
 // include items whose callers have withdrawn them.
 func (q *commandQueue) drain() []*Item {

@@ -60,6 +60,7 @@ func NewForwarder(leader func() *peer.Link, sent func(commands int)) *Forwarder 
 func (f *Forwarder) Submit(items ...*Item) {
 	var refused []*Item
 	f.mu.Lock()
+	f.queue.dropWithdrawn()
 	for i := range f.queue.pace.withLanes(items) {
 		if len(refused) == 0 && f.queue.fits(i, maxQueueBytes) {
 			f.queue.push(i)

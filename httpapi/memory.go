@@ -79,7 +79,7 @@ func (c *request) unverified(named uint64) uint64 {
 // claim counts the request and its connection toward what a key or a channel may hold.
 func (c *request) claim(owner uint64) *problem {
 	if !c.s.clients.Claim(c.r, owner) {
-		if c.op.lane != laneSettlements {
+		if c.op.lane == laneCommon {
 			return problemNoConnection
 		}
 		c.set(echo.HeaderConnection, "close") // It has one of the spare places, which others need next.

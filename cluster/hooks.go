@@ -79,12 +79,12 @@ func (n *Node) onApplied(b *fsm.Batch, a *replica.Applied) {
 	}
 }
 
-// dedupHits returns how many of a command's deduplication keys were already remembered.
+// dedupHits returns how many of a command's messages were duplicates.
 func dedupHits(c *fsm.Command, r *fsm.Result) uint32 {
 	switch {
 	case c.Op == fsm.OpSendMany:
 		return r.Retries
-	case c.Keyed && (r.Code == fsm.CodeDuplicate || r.Code == fsm.CodeDedupClaimed):
+	case (c.Keyed || c.Call != nil) && (r.Code == fsm.CodeDuplicate || r.Code == fsm.CodeDedupClaimed):
 		return 1
 	}
 	return 0

@@ -38,6 +38,7 @@ const bundledOverheadBytes = 22
 //   - There are 2 to [MaxBundled] commands.
 //   - The commands are all acks in one queue, or all sends to one queue.
 //   - No send has more than an uncompressed payload, a delay, a plain key, a trace context and attributes.
+//   - The sends belong to no call, or are consecutive items that share one [Command.Call].
 //   - The commands hold at most maxBytes of data in total.
 func Bundled(commands []Command, maxBytes int) (Command, bool) {
 	if len(commands) < 2 || len(commands) > MaxBundled {
@@ -45,7 +46,7 @@ func Bundled(commands []Command, maxBytes int) (Command, bool) {
 	}
 	first, dataBytes := &commands[0], 0
 	for i := range commands {
-		if dataBytes += commands[i].DataBytes(); dataBytes > maxBytes || !commands[i].bundlesWith(first) {
+		if dataBytes += commands[i].DataBytes(); dataBytes > maxBytes || !commands[i].bundlesWith(first, i) {
 			return Command{}, false
 		}
 	}
@@ -53,21 +54,22 @@ func Bundled(commands []Command, maxBytes int) (Command, bool) {
 	if first.Op == OpAck {
 		return Command{Op: OpAckMany, Spool: first.Spool, Token: Token{Queue: first.Token.Queue}, Bundle: bundle}, true
 	}
-	return Command{Op: OpSendMany, Spool: first.Spool, Queue: first.Queue, Bundle: bundle}, true
+	return Command{Op: OpSendMany, Spool: first.Spool, Queue: first.Queue, Bundle: bundle, Call: first.Call, CallItem: first.CallItem}, true
 }
 
-// bundlesWith reports whether c may join the bundle whose first command is first.
+// bundlesWith reports whether c may have a position in the bundle whose first command is first.
 //
 // Other code must be able to tell, without decoding a bundle, which queue the bundle changes and how much
 // memory it adds. bundlesWith rejects any command that would make this impossible, such as a publish to a
 // topic.
-func (c *Command) bundlesWith(first *Command) bool {
+func (c *Command) bundlesWith(first *Command, position int) bool {
 	switch options := c.options(); {
-	case c.Op != first.Op || c.Spool != first.Spool || options&^bundledOptions != 0:
+	case c.Op != first.Op || c.Spool != first.Spool || options&^(bundledOptions|optCall) != 0:
 		return false
 	case c.Op == OpSend:
 		plainOrder := options&optEnvelope == 0 || c.Envelope.Group() == "" && c.Envelope.Tenant() == ""
-		return c.Queue == first.Queue && plainOrder
+		inCallOrder := c.Call == first.Call && (c.Call == nil || int(c.CallItem) == int(first.CallItem)+position)
+		return c.Queue == first.Queue && plainOrder && inCallOrder
 	}
 	return c.Op == OpAck && c.Token.Queue == first.Token.Queue
 }
@@ -130,6 +132,10 @@ func (c *Command) yieldParts(yield func([]Command) bool) {
 				*item = Command{}
 			}
 			item.Spool, item.Queue = c.Spool, c.Queue
+			if c.Call != nil {
+				item.Call = c.Call
+				item.CallItem = c.CallItem + uint16(b.count-left+i)
+			}
 		}
 		if !yield(part) {
 			return
@@ -167,14 +173,15 @@ func (r *Result) Unbundle(outcomes []Outcome) error {
 // of all the commands.
 func (m *Machine) applyBundle(sp *spool, bundle *Command) (all Result) {
 	encoded := make([]byte, 0, 8*bundle.Len())
+	validated := bundle.options() | optCompressed.when(m.rules >= Compression)
 	for commands := range bundle.unbundleParts() {
 		m.prefetchKeys(commands)
 		for i := range commands {
 			var r Result
-			// Sends and acks without options skip the general validation in m.apply. Their spool and queue names come
+			// Sends and acks without options skip the general validation in m.apply. Their spool, queue and call come
 			// from the bundle and are already validated, and little else remains to check.
 			switch c := &commands[i]; {
-			case c.Op == OpSend && c.options()&^optCompressed.when(m.rules >= Compression) == 0 &&
+			case c.Op == OpSend && c.options()&^validated == 0 &&
 				c.DelaySeconds <= MaxDelaySeconds && len(c.Payload)+int(c.saved) <= MaxPayloadBytes:
 				r = m.send(sp, c)
 			case c.Op == OpAck && c.options() == 0:

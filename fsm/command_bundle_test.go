@@ -124,6 +124,11 @@ func drawRequest(t *rapid.T, leases []fsm.Token) (commands []fsm.Command) {
 	size := rapid.SampledFrom([]int{1, 2, 5, 33, 70}).Draw(t, "size")
 	switch kind := rapid.SampledFrom([]string{"send", "send", "send", "receive", "receive", "ack", "ack", "create", "create", "other"}).Draw(t, "kind"); {
 	case kind == "send":
+		var call *fsm.Call
+		if seldom(t, "call", 2) {
+			call = callOf(fsm.Ticket{Cluster: fsm.ClusterHash("c")}, "s", oneOf[uint64](t, "number", 1, 2, 3))
+		}
+		firstItem := oneOf[uint16](t, "first item", 0, 0, 3)
 		for range size {
 			send := c
 			send.Op, send.Payload = fsm.OpSend, strings.Repeat("p", rapid.SampledFrom([]int{0, 3, 200}).Draw(t, "bytes"))
@@ -134,6 +139,9 @@ func drawRequest(t *rapid.T, leases []fsm.Token) (commands []fsm.Command) {
 				send.DelaySeconds = []uint32{1, fsm.MaxDelaySeconds, fsm.MaxDelaySeconds + 1}[key-50]
 			case key < 56:
 				send.Trace, send.Envelope = aTrace(1), envelope("", map[string]string{"a": "b"})
+			}
+			if call != nil {
+				send.Call, send.CallItem = call, firstItem+uint16(len(commands))
 			}
 			commands = append(commands, send)
 		}
@@ -176,6 +184,7 @@ func TestWhatFormsNoBundle(t *testing.T) {
 		"a group":           func(c *fsm.Command) { c.Envelope = fullEnvelope },
 		"a tenant":          func(c *fsm.Command) { *c = withTenant(*c, "acme") },
 		"an attempt number": func(c *fsm.Command) { c.Keyed, c.Attempt = true, 1 },
+		"a call of its own": func(c *fsm.Command) { c.Call, c.CallItem = &fsm.Call{}, 1 },
 		"too much data":     func(c *fsm.Command) { c.Payload = strings.Repeat("p", 1_000) },
 	} {
 		second := first

@@ -42,6 +42,8 @@ type author struct {
 	topics   bool          // concentrate on topics
 	routes   []fsm.Route   // the results of evaluating a topic's filters for earlier publishes
 	tenants  bool          // concentrate on tenants
+	inCalls  bool          // concentrate on the calls of sends
+	calls    []*fsm.Call   // earlier calls, which may be repeated
 }
 
 // batch draws a batch at nowMs.
@@ -56,6 +58,9 @@ func (a *author) batch(t *rapid.T, nowMs int64) fsm.Batch {
 		}
 		if adopted >= fsm.KeyScopes && c.Op == fsm.OpSend && c.Keyed && c.Attempt == 0 && seldom(t, "scope", 2) {
 			c.Scope = &fsm.KeyScope{OtherKey: oneOf(t, "other key", keys...), Unmarked: seldom(t, "unmarked", 2), Revision: oneOf[uint64](t, "revision", 0, 0, 1)}
+		}
+		if a.inCalls || adopted >= fsm.Calls && seldom(t, "call", 4) {
+			a.addCall(t, &c)
 		}
 		a.remember(c, a.preview.Apply(fsm.Batch{NowMs: nowMs, Commands: []fsm.Command{c}})[0])
 		b.Commands = append(b.Commands, c)

@@ -40,6 +40,7 @@ const (
 	optRunNow
 	optIncludeLater
 	optAddress
+	optCall // Call, CallItem
 
 	allOptions = 1<<iota - 1
 )
@@ -84,6 +85,7 @@ var optionTable = [...]struct {
 	{option: optRunNow, since: EndedDelays},
 	{option: optIncludeLater, since: EndedDelays},
 	{option: optAddress, since: AbandonedLeases},
+	{option: optCall, since: Calls},
 }
 
 // needs returns the highest log version of the options, or 0 if there are none.
@@ -119,7 +121,9 @@ func (o optionSet) when(used bool) optionSet {
 func (c *Command) options() optionSet {
 	switch c.Op {
 	case OpSend:
-		return c.messageOptions() | optAttempt.when(c.isAttempt()) | optScope.when(c.hasScope())
+		return c.messageOptions() | optAttempt.when(c.isAttempt()) | optScope.when(c.hasScope()) | optCall.when(c.Call != nil)
+	case OpSendMany:
+		return optCall.when(c.Call != nil)
 	case OpSendInOrder:
 		return optTopic.when(c.Topic != "")
 	case OpCreateQueue, OpUpdateThisQueue, OpUpdateTopic:

@@ -12,7 +12,7 @@ type Code uint8
 //     send.
 const (
 	CodeOK Code = 0
-	// CodeDuplicate means that the command repeats an earlier one: a send with a deduplication key, an
+	// CodeDuplicate means that the command repeats an earlier one: a send with a deduplication key or a call, an
 	// OpOpenJob, or a command that ended a lease. It is also returned for a claim on a key that a channel has
 	// already processed. For a send, ID is the original message.
 	CodeDuplicate      Code = 1
@@ -81,6 +81,8 @@ const (
 	CodeStalePermit Code = 59 // a document has changed since a node allowed the request; see [Permit]
 	CodeCatchingUp  Code = 60 // overdue expiries must be applied first; the command changed nothing, and should be proposed again
 	CodeNotDelayed  Code = 61 // the message to run now is leased or has failed
+
+	CodeCallForgotten Code = 62 // the machine cannot tell whether an earlier attempt of the [Call] was stored; this one was not
 )
 
 // Changed reports whether the command changed anything. It is false for a duplicate.

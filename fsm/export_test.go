@@ -16,6 +16,9 @@ func SetCatchUpLimit(m *Machine, n int) { m.catchUpLimit = n }
 // SetReceiveLimit sets how many overdue expiries a receive or a move may apply while it looks for messages.
 func SetReceiveLimit(m *Machine, n int) { m.receiveLimit = n }
 
+// LimitCalls sets the size of the table of calls.
+func LimitCalls(m *Machine, size int) { m.calls.maxSize = size }
+
 // ReceiveRanOutOfWork reports whether the receives of the last batch reached that limit.
 func ReceiveRanOutOfWork(m *Machine) bool { return m.receiveWork <= 0 }
 

@@ -31,6 +31,7 @@ type subject struct {
 	sweepLimit   int  // 0 for the default
 	catchUpLimit int  // 0 for the default
 	receiveLimit int  // 0 for the default; with any other, a receive may deliver less than the model's
+	callsLimit   int  // 0 for the default
 	quiet        bool // if set, the test takes no images (point-in-time copies) of the machine
 	wired        bool // if set, all commands and results are encoded and decoded
 	lean         int  // if positive, [moveOut] moves payloads to files after each batch, with lean as nth
@@ -49,6 +50,9 @@ func (s *subject) take(m *fsm.Machine) {
 	}
 	if s.catchUpLimit != 0 {
 		fsm.SetCatchUpLimit(m, s.catchUpLimit)
+	}
+	if s.callsLimit != 0 {
+		fsm.LimitCalls(m, s.callsLimit)
 	}
 	if s.receiveLimit != 0 {
 		fsm.SetReceiveLimit(m, s.receiveLimit)

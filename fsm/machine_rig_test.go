@@ -149,4 +149,7 @@ func fill(t *testing.T, b *fsm.Builder, image *fsm.Image) {
 	for r := range image.Receipts() {
 		check(b.AddReceipt(r))
 	}
+	for r := range image.Calls() {
+		check(b.AddCall(r))
+	}
 }

@@ -10,6 +10,7 @@ const (
 	receiptBytes    = 128
 	reasonBytes     = 64
 	movedBytes      = 240
+	callBytes       = 200
 )
 
 // Footprint estimates how many bytes of memory the command adds to the state if it succeeds completely.
@@ -47,6 +48,9 @@ func (c *Command) Footprint() int {
 		}
 	case c.Op == OpDeadLetter, c.Op == OpWork:
 		size = int(c.Count) * movedBytes
+	}
+	if c.Call != nil && c.CallItem == 0 {
+		size += callBytes
 	}
 	if c.Repeatable {
 		size += receiptBytes

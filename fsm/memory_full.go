@@ -96,7 +96,7 @@ func (m *Machine) Grows(nowMs int64, c *Command) bool {
 	switch c.Op {
 	case OpSend:
 		switch q, ok := m.peekDestination(c, nowMs); {
-		case !ok:
+		case !ok, m.isRecalled(c):
 			return false
 		case c.isAttempt():
 			_, there = q.invoked(c, nowMs)

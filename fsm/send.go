@@ -5,6 +5,14 @@ package fsm
 type freed struct{ messages, dataBytes uint64 }
 
 func (m *Machine) send(sp *spool, c *Command) Result {
+	if c.Call != nil {
+		return m.sendInCall(sp, c)
+	}
+	return m.sendNew(sp, c)
+}
+
+// sendNew applies a send without regard to its call.
+func (m *Machine) sendNew(sp *spool, c *Command) Result {
 	if c.isAttempt() {
 		return m.sendAttempt(sp, c)
 	}

@@ -18,6 +18,7 @@ import (
 //   - the API keys
 //   - the key stores
 //   - the receipts, which let a client repeat a receive or a request that ended a lease
+//   - the calls
 type Builder struct {
 	m          *Machine
 	hash       uint64
@@ -40,6 +41,7 @@ func NewBuilder(h HeaderRecord) *Builder {
 	m.spools = tree.NewMap[string, *spool]()
 	m.index, m.nowMs, m.nextQueue, m.secret, m.clusterID = h.Index, h.NowMs, h.NextQueue, h.Secret, h.ClusterID
 	m.revision, m.idOffset = h.Revision, h.IDOffset
+	m.calls.CallCounts = h.Calls
 	if h.Rules > 0 {
 		m.rules, m.defaults = h.Rules, h.Defaults
 	}

@@ -26,6 +26,7 @@ func (m *Machine) Image() *Image {
 	c.channels, c.connectors, c.apiKeys, c.channelsDue = m.channels.Copy(), m.connectors.Copy(), m.apiKeys.Copy(), m.channelsDue.Copy()
 	c.keyStores = m.keyStores.Copy()
 	c.receipts = m.receipts.image()
+	c.calls = m.calls.image()
 	c.shared = new(m.shared.fork(imageEpoch))
 	*m.shared = m.shared.fork(m.epoch)
 	return &Image{m: &c}
@@ -103,7 +104,7 @@ func (i *Image) Header() HeaderRecord {
 	m := i.m
 	return HeaderRecord{
 		Index: m.index, NowMs: m.nowMs, NextQueue: m.nextQueue, Secret: m.secret, ClusterID: m.clusterID, Hash: m.Hash(),
-		Revision: m.revision, Rules: m.rules, Defaults: m.defaults, IDOffset: m.idOffset,
+		Revision: m.revision, Rules: m.rules, Defaults: m.defaults, IDOffset: m.idOffset, Calls: m.calls.CallCounts,
 	}
 }
 

@@ -15,6 +15,7 @@ type HeaderRecord struct {
 	Rules     Version  // the cluster's log version; see [Machine.Rules]
 	Defaults  Settings // the default settings of a new queue, if Rules is not 0
 	IDOffset  StableID // see [IDSpace]
+	Calls     CallCounts
 }
 
 // SpoolRecord is a spool without its queues.

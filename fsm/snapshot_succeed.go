@@ -40,6 +40,7 @@ func (m *Machine) Succeed(clusterID string, secret Secret) {
 	// Forget the records that recognize a repeated ack, nack, receive or similar request, because their leases
 	// are now invalid.
 	m.receipts = newReceipts()
+	m.calls = newCalls() // The old cluster may have stored more of their messages. Its tickets are not valid here.
 	gap := gapOf(clusterID)
 	m.nextQueue += gap
 	// The revision counts changes to stored configurations. Leave it at 0 if it is 0, because a nonzero

@@ -205,6 +205,9 @@ const (
 	// RequiredSubscribers refuses a publish to a native topic without an active subscription, and a new topic whose
 	// subscriptions name a queue that is not active.
 	RequiredSubscribers Version = 34
+
+	// Calls adds [Command.Call].
+	Calls Version = 34
 )
 
 // laterOps maps each command after [BaseVersion] to the version that introduced it.

@@ -75,6 +75,7 @@ func everyCargo() []cargo {
 		{"KeepRetention", 30, []fsm.Op{fsm.OpRelease}, func(c *fsm.Command) { c.KeepRetention, c.Reason = true, "why" }},
 		{"StoresVersion", 30, []fsm.Op{fsm.OpClaimAndSend}, func(c *fsm.Command) { c.StoresVersion = 300 }},
 		{"Scope", 31, []fsm.Op{fsm.OpSend}, func(c *fsm.Command) { c.Keyed, c.Attempt, c.Scope = true, 0, &fsm.KeyScope{OtherKey: aKey()} }},
+		{"Call", 34, []fsm.Op{fsm.OpSend, fsm.OpSendMany}, func(c *fsm.Command) { c.Call = &fsm.Call{} }},
 		{"WaitedMs", 31, receives, func(c *fsm.Command) { c.WaitedMs = 1 }},
 		{"AddressHash", 31, receives, func(c *fsm.Command) { c.AddressHash = 1 }},
 		{"MayAbandon", 31, receives, func(c *fsm.Command) { c.MayAbandon = true }},
@@ -154,7 +155,7 @@ func TestEveryLaterFieldIsCargo(t *testing.T) {
 		"Op", "Drain", "Keyed", "Suspended", "CapFields", "Kind", "AtMs", "DelaySeconds", "Count", "MaxBytes", "WindowSeconds", "LapseMs",
 		"MaxKeys", "Version", "Name", "Owner", "Source", "Generation", "After", "Offset", "JobOrder", "Spool", "Queue", "Token", "Key", "Payload",
 		"UID", "Caps", "Secret", "ClusterID", "Action", "State", "To", "Expected", "LeaseSeconds", "Route", "TopicPatch",
-		"Bundle",
+		"Bundle", "CallItem",
 	}
 	all := fsm.Command{JobOrder: &fsm.JobOrder{}}
 	for _, x := range everyCargo() {

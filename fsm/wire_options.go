@@ -1,6 +1,9 @@
 package fsm
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"math"
+)
 
 // withOptions is added to the op number of a command that has options. The [optionSet] and the options' values then
 // follow the command's fields. Nodes before log version [DeliveryOptions] therefore see an unknown command instead
@@ -72,6 +75,9 @@ func appendOptions(dst []byte, c *Command, set optionSet) []byte {
 	}
 	if set&optAddress != 0 {
 		dst = binary.AppendUvarint(dst, uint64(c.AddressHash))
+	}
+	if set&optCall != 0 {
+		dst = binary.AppendUvarint(appendCall(dst, c.Call), uint64(c.CallItem))
 	}
 	return dst
 }
@@ -158,7 +164,29 @@ func (d *decoder) options(c *Command) {
 	if set&optAddress != 0 {
 		c.AddressHash = d.Uint32()
 	}
+	if set&optCall != 0 {
+		c.Call = d.call()
+		item := d.Uvarint()
+		d.expect(item <= math.MaxUint16)
+		c.CallItem = uint16(item)
+	}
 	d.expect(set != 0 && set == c.options())
+}
+
+func appendCall(dst []byte, c *Call) []byte {
+	dst = append(dst, c.Session[:]...)
+	for _, v := range [...]uint64{c.Number, c.ID, c.Ticket.Cluster, c.Ticket.Calls} {
+		dst = binary.AppendUvarint(dst, v)
+	}
+	return dst
+}
+
+func (d *decoder) call() *Call {
+	c := new(Call)
+	copy(c.Session[:], d.Fixed(len(c.Session)))
+	c.Number, c.ID = d.Uvarint(), d.Uvarint()
+	c.Ticket = Ticket{Cluster: d.Uvarint(), Calls: d.Uvarint()}
+	return c
 }
 
 func (d *decoder) envelope() Envelope {

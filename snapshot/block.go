@@ -14,7 +14,7 @@ import (
 
 // Version is the newest format version. This package reads every version from 1, and writes the
 // lowest one that can hold the state.
-const Version = 8
+const Version = 9
 
 // versionOf returns the lowest format version that can hold the state, so that a rollback can read
 // the snapshot until the cluster adopts a later log version.
@@ -27,8 +27,11 @@ const Version = 8
 //   - Version 6 added the fields of log version [fsm.FairShares].
 //   - Version 7 added the fields of log version [fsm.SpareSlots].
 //   - Version 8 added the fields of log version [fsm.SparedMessages].
+//   - Version 9 added the records of log version [fsm.Calls].
 func versionOf(img *fsm.Image) uint32 {
 	switch h := img.Header(); {
+	case h.Rules >= fsm.Calls:
+		return 9
 	case h.Rules >= fsm.SparedMessages:
 		return 8
 	case h.Rules >= fsm.SpareSlots:

@@ -31,6 +31,8 @@ const (
 	recordTopic     = 12 // from format version 5 on
 
 	recordShared = 13 // the payload of a publish to several queues; from format version 6 on
+
+	recordCall = 14 // from format version 9 on
 )
 
 // These constants map snapshot format versions to log versions. For example, settingsV4 says that format
@@ -48,7 +50,7 @@ const (
 type counts struct {
 	spools, queues, messages, claims   uint64
 	channels, channelClaims, documents uint64 // documents counts the records of connectors, API keys, key stores and topics
-	marks, receipts                    uint64
+	marks, receipts, calls             uint64
 }
 
 func (n counts) String() string {
@@ -61,6 +63,9 @@ func (n counts) String() string {
 	}
 	if n.receipts > 0 {
 		s += fmt.Sprintf(", %d receipts", n.receipts)
+	}
+	if n.calls > 0 {
+		s += fmt.Sprintf(", %d calls", n.calls)
 	}
 	return s
 }
@@ -97,6 +102,9 @@ func appendHeader(dst []byte, h fsm.HeaderRecord, version uint32) []byte {
 	}
 	if version >= 5 {
 		dst = appendUvarints(dst, h.IDOffset.Queue, h.IDOffset.Message)
+	}
+	if version >= 9 {
+		dst = appendUvarints(dst, h.Calls.Recorded, h.Calls.Forgotten)
 	}
 	return dst
 }
@@ -304,6 +312,9 @@ func appendEnd(dst []byte, n counts, version uint32) []byte {
 	if version >= 4 {
 		dst = appendUvarints(dst, n.receipts)
 	}
+	if version >= 9 {
+		dst = appendUvarints(dst, n.calls)
+	}
 	if n.marks > 0 {
 		dst = appendUvarints(dst, n.marks)
 	}
@@ -346,6 +357,9 @@ func (d *decoder) header() fsm.HeaderRecord {
 	}
 	if d.version >= 5 {
 		h.IDOffset = fsm.StableID(d.messageID())
+	}
+	if d.version >= 9 {
+		h.Calls = fsm.CallCounts{Recorded: d.Uvarint(), Forgotten: d.Uvarint()}
 	}
 	return h
 }
@@ -551,6 +565,9 @@ func (d *decoder) counts() counts {
 	}
 	if d.version >= 4 {
 		n.receipts = d.Uvarint()
+	}
+	if d.version >= 9 {
+		n.calls = d.Uvarint()
 	}
 	if d.version >= 3 && len(d.Rest) > 0 {
 		if n.marks = d.Uvarint(); n.marks == 0 {

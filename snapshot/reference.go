@@ -273,6 +273,8 @@ func (d *decoder) skip(kind byte) {
 		d.mark()
 	case recordReceipt:
 		d.receipt()
+	case recordCall:
+		d.call()
 	case recordConnector, recordAPIKey, recordKeyStores:
 		d.document()
 	default:

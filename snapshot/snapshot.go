@@ -75,6 +75,11 @@ func write(w io.Writer, img *fsm.Image, files *numbered, salvage Salvage) error 
 		out.buf = appendReceipt(out.buf, r)
 		n.receipts++
 	}
+	for r := range img.Calls() {
+		out.room(len(r.Runs) * maxCallRunBytes)
+		out.buf = appendCall(out.buf, r)
+		n.calls++
+	}
 	out.flush(blockRecords)
 
 	out.buf = appendEnd(out.buf, n, version)
@@ -275,7 +280,7 @@ func (r *restore) records(payload []byte, block blockPlace) error {
 	for len(d.Rest) > 0 {
 		kind := d.Byte()
 		if !follows(kind, r.last) || kind >= recordChannel && r.version < 2 || kind == recordMark && r.version < 3 || kind == recordReceipt && r.version < 4 ||
-			kind >= recordKeyStores && r.version < 5 || kind == recordShared && r.version < 6 {
+			kind >= recordKeyStores && r.version < 5 || kind == recordShared && r.version < 6 || kind == recordCall && r.version < 9 {
 			return fmt.Errorf("a record of kind %d, which does not belong here", kind)
 		}
 		r.last = kind
@@ -291,6 +296,9 @@ func (r *restore) records(payload []byte, block blockPlace) error {
 func follows(kind, last byte) bool {
 	if last == recordShared {
 		return kind == recordShared || kind == recordQueue
+	}
+	if last == recordCall {
+		return kind == recordCall
 	}
 	if last == recordTopic {
 		// Any kind of record that may follow a deduplication key's record (recordClaim) may also follow a topic's
@@ -320,7 +328,7 @@ func follows(kind, last byte) bool {
 		return last >= recordSpool && last < recordReceipt
 	case recordKeyStores:
 		return last >= recordSpool && last != recordReceipt
-	case recordReceipt:
+	case recordReceipt, recordCall:
 		return last >= recordSpool
 	default:
 		return false
@@ -368,6 +376,9 @@ func (r *restore) record(kind byte, d *decoder) error {
 	case recordReceipt:
 		r.n.receipts++
 		return add(r.to, (*fsm.Builder).AddReceipt, d, (*decoder).receipt)
+	case recordCall:
+		r.n.calls++
+		return add(r.to, (*fsm.Builder).AddCall, d, (*decoder).call)
 	default:
 		r.n.claims++
 		return add(r.to, (*fsm.Builder).AddClaim, d, (*decoder).claim)

@@ -36,6 +36,7 @@ func (m *Model) command(c *fsm.Command) fsm.Result {
 	case c.Op == fsm.OpInit:
 		if !m.initialised {
 			m.initialised, m.secret = c.ClusterID != "", c.Secret
+			m.cluster = fsm.ClusterHash(c.ClusterID)
 		}
 		return fsm.Result{}
 	case !m.initialised:
@@ -407,6 +408,9 @@ func (m *Model) purge(c *fsm.Command) fsm.Result {
 }
 
 func (m *Model) send(c *fsm.Command) fsm.Result {
+	if c.Call != nil {
+		return m.sendInCall(c)
+	}
 	if c.Keyed && c.Attempt > 0 {
 		return m.attempt(c)
 	}

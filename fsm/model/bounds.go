@@ -44,6 +44,9 @@ func (m *Model) wellFormed(c *fsm.Command) bool {
 	if c.Priority > 9 || m.rules < 31 && c.Priority != 0 {
 		return false
 	}
+	if c.Op == fsm.OpSend && c.Call != nil && (m.rules < 34 || c.CallItem >= 1_000) {
+		return false
+	}
 	if c.LeaseSeconds > 31_536_000 || c.PerGroup > 1_000 || len(c.Reason) > 256 || !utf8.ValidString(c.Reason) {
 		return false
 	}

@@ -22,6 +22,12 @@ type Model struct {
 	receipts    []receipt
 	rules       fsm.Version
 	defaults    fsm.Settings // the default settings of a new queue
+
+	cluster        uint64 // see [fsm.ClusterHash]
+	calls          []call // oldest first
+	callsMade      uint64
+	callsForgotten uint64
+	callsLimit     int
 }
 
 type spool struct {
@@ -123,6 +129,8 @@ func New() *Model {
 	return &Model{
 		spools:   []*spool{{name: "default"}},
 		defaults: fsm.Settings{LeaseTimeoutSeconds: 30, MaxRetries: 5, RetentionSeconds: 345_600},
+
+		callsLimit: 262_144,
 	}
 }
 

@@ -26,12 +26,15 @@ func (a *Controller) copiesCost(c *fsm.Command) (cost propose.Cost) {
 	if c.Route != nil {
 		copies -= len(c.Route.Excluded)
 	}
-	if copies <= 1 || c.Op == fsm.OpSend && c.Keyed && !a.cfg.Replica.Grows(c) {
+	if copies <= 1 || c.Op == fsm.OpSend && mayRepeat(c) && !a.cfg.Replica.Grows(c) {
 		return cost
 	}
 	all, first := a.cfg.Capacity.Cost(c, copies), a.cfg.Capacity.Cost(c, 1)
 	return propose.Cost{Disk: all.Disk - first.Disk, Memory: all.Memory - first.Memory}
 }
+
+// mayRepeat reports whether a send can be a duplicate.
+func mayRepeat(send *fsm.Command) bool { return send.Keyed || send.Call != nil }
 
 // admit charges a command, and reports whether it may go on to the batcher. If not, admit sees to the
 // command's outcome.
@@ -94,7 +97,7 @@ func (a *Controller) reject(i *propose.Item, full *fsm.FullNode) bool {
 		i.Resolve(full.Refusal())
 	case !a.needs(c, full):
 		return false
-	case c.Op == fsm.OpSend && !c.Keyed: // It cannot be a duplicate.
+	case c.Op == fsm.OpSend && !mayRepeat(c):
 		i.Resolve(full.Refusal())
 	default:
 		a.cfg.Confirmer.Confirm(func(leads bool) {
@@ -112,7 +115,7 @@ func (a *Controller) reject(i *propose.Item, full *fsm.FullNode) bool {
 }
 
 // needs reports whether a command needs the room that a member lacks. A send does not if it is a
-// duplicate, that is, if its deduplication key is in flight in the batcher or stored in the replica. The
+// duplicate, that is, if its deduplication key is in flight in the batcher or the replica knows its key or its call. The
 // batcher forgets a key after the replica has stored it, so needs asks the batcher first. In the opposite
 // order, both checks could miss the key.
 func (a *Controller) needs(c *fsm.Command, full *fsm.FullNode) bool {

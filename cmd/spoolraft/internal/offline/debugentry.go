@@ -101,8 +101,8 @@ var opNames = map[fsm.Op]string{
 var refusalKinds = map[fsm.Code]string{
 	fsm.CodeQueueNotFound: "queue_not_found", fsm.CodeSpoolNotFound: "spool_not_found", fsm.CodeSpoolSuspended: "spool_suspended",
 	fsm.CodeQueueExists: "queue_exists", fsm.CodeQueueDeleting: "queue_deleting", fsm.CodeQueueReplaced: "queue_replaced",
-	fsm.CodeNotDelayed: "not_delayed",
-	fsm.CodeNotFailed:  "not_failed", fsm.CodeDedupDisabled: "dedup_disabled", fsm.CodeDedupInFlight: "dedup_in_flight",
+	fsm.CodeNotDelayed: "not_delayed", fsm.CodeCallForgotten: "call_forgotten",
+	fsm.CodeNotFailed: "not_failed", fsm.CodeDedupDisabled: "dedup_disabled", fsm.CodeDedupInFlight: "dedup_in_flight",
 	fsm.CodeDedupClaimed: "dedup_claimed", fsm.CodeStaleToken: "stale_token", fsm.CodeInvalidToken: "invalid_token",
 	fsm.CodeRateLimited: "rate_limited", fsm.CodeSpoolFull: "spool_full", fsm.CodeRetentionLimit: "retention_limit",
 	fsm.CodeQueueLimit: "queue_limit", fsm.CodeInvalidCommand: "invalid_command", fsm.CodeNotInitialised: "not_initialised",

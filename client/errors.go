@@ -42,6 +42,7 @@ func (k Kind) Error() string { return string(k) }
 const (
 	AccountBlocked       Kind = "account_blocked"
 	AccountSuspended     Kind = "account_suspended"
+	CallForgotten        Kind = "call_forgotten"
 	DedupClaimed         Kind = "dedup_claimed"
 	DedupDisabled        Kind = "dedup_disabled"
 	DedupInFlight        Kind = "dedup_in_flight"

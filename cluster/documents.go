@@ -46,6 +46,9 @@ func (n *Node) ClusterID() string { return n.identity.ClusterID() }
 // Rules returns the log version that the cluster has adopted, according to this node's own state.
 func (n *Node) Rules() fsm.Version { return n.replica.Rules() }
 
+// Ticket returns a ticket from this node's own state. See [fsm.Machine.Ticket].
+func (n *Node) Ticket() (fsm.Ticket, bool) { return n.replica.Ticket() }
+
 // Upgraded reports whether the cluster was bootstrapped before the log version [fsm.LaterDefaults], and so
 // still uses the default settings of [fsm.DefaultSettings].
 func (n *Node) Upgraded() bool { return n.replica.Upgraded() }

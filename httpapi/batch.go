@@ -85,13 +85,13 @@ func mayHaveApplied(o fsm.Outcome) bool { return !errors.Is(o.Err, fsm.ErrNotApp
 
 // runBatch proposes the plan's commands and writes the response. It calls the succeeded callback to build
 // the result of each command that was not rejected.
-func (c *request) runBatch(b *batchPlan, encoding batch.Encoding, succeeded func(*fsm.Result) batch.Result) *problem {
+func (c *request) runBatch(b *batchPlan, encoding batch.Encoding, succeeded func(item int, r *fsm.Result) batch.Result) *problem {
 	settled := true // Recycle the plan only if no command ended with an error. After an error, the broker may still be using the command.
 	if len(b.commands) > 0 {
 		record := func(item int, o *fsm.Outcome) {
 			if p := c.problemOfOutcome(o); p != nil {
 				b.reject(item, p)
-			} else if result := succeeded(&o.Result); result.Status == http.StatusOK {
+			} else if result := succeeded(item, &o.Result); result.Status == http.StatusOK {
 				b.record(item, result, outcomeDuplicate)
 			} else {
 				b.record(item, result, outcomeOK)

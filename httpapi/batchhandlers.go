@@ -40,28 +40,30 @@ func sendBatch(c *request) *problem {
 	if p := c.keyItems(items); p != nil {
 		return p
 	}
-	b := c.planSends(items)
-	return c.runBatch(b, encoding, func(r *fsm.Result) batch.Result {
+	call, p := c.readCall(len(items))
+	if p != nil {
+		return p
+	}
+	b := c.planSends(items, &call)
+	return c.runBatch(b, encoding, func(item int, r *fsm.Result) batch.Result {
 		c.warnIfUngrouped(r)
-		switch {
-		case r.Code == fsm.CodeDuplicate:
-			return batch.Result{Status: http.StatusOK, ID: r.ID}
-		case c.query.handle:
-			return batch.Result{Status: http.StatusCreated, ID: r.ID, Handle: c.sealer.Seal(tokenOf(fsm.Handle, r))}
-		default:
-			return batch.Result{Status: http.StatusCreated, ID: r.ID}
+		status := http.StatusCreated
+		if r.Code == fsm.CodeDuplicate {
+			status = http.StatusOK
 		}
+		return batch.Result{Status: status, ID: r.ID, Handle: c.handleFor(r, call.name != nil && !items[item].Keyed)}
 	})
 }
 
 // planSends builds the commands of a send-batch. All items of one group become a single command, at
 // the position of the group's first item. The cluster therefore cannot reject one item and still store
 // a later item of that group.
-func (c *request) planSends(items []batch.Send) *batchPlan {
+func (c *request) planSends(items []batch.Send, call *namedCall) *batchPlan {
 	b := newBatchPlan(len(items))
-	fill := func(command *fsm.Command, item *batch.Send) {
+	fill := func(command *fsm.Command, i int) {
 		command.Op, command.Spool, command.Queue, command.Topic = fsm.OpSend, c.spool, c.queue, c.topic
-		item.Fill(command)
+		items[i].Fill(command)
+		call.mark(command, i)
 	}
 	groups := groupItems(items)
 	for i := range items {
@@ -69,11 +71,11 @@ func (c *request) planSends(items []batch.Send) *batchPlan {
 		case item.Err != nil:
 			b.reject(i, problemOfInput(item.Err))
 		case len(members) <= 1:
-			fill(b.add(i), item)
+			fill(b.add(i), i)
 		case members[0] == i:
 			sends := make([]fsm.Command, len(members))
 			for n, member := range members {
-				fill(&sends[n], &items[member])
+				fill(&sends[n], member)
 			}
 			*b.add(i) = fsm.SendInOrder(sends)
 			if b.ordered == nil {
@@ -139,7 +141,7 @@ func settleBatch(c *request) *problem {
 	}
 	c.traceQueueOfAll(b.commands)
 	// LeaseExpiresAtMs is set only in the result of a renewal, and is 0 for other operations.
-	return c.runBatch(b, encoding, func(r *fsm.Result) batch.Result {
+	return c.runBatch(b, encoding, func(_ int, r *fsm.Result) batch.Result {
 		return batch.Result{Status: http.StatusNoContent, LeaseExpiresAtMs: r.LeaseExpiresAtMs}
 	})
 }

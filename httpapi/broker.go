@@ -68,6 +68,8 @@ type Broker interface {
 	SpoolState(spool string) fsm.Code
 	// Rules returns the log version that the cluster has adopted, as far as this node knows.
 	Rules() fsm.Version
+	// Ticket returns a ticket from this node's own state. It reports false before the log version [fsm.Calls].
+	Ticket() (fsm.Ticket, bool)
 	// Ready returns nil if a leader is known and this node has caught up. Otherwise the error
 	// explains why in plain words, and contains no addresses.
 	Ready() error

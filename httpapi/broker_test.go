@@ -160,6 +160,12 @@ func (b *localBroker) Sealer() (fsm.Sealer, bool) {
 	return b.machine.Sealer()
 }
 
+func (b *localBroker) Ticket() (fsm.Ticket, bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.machine.Ticket()
+}
+
 func (b *localBroker) NowMs() int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -291,6 +297,7 @@ func (b *fakeBroker) Documents(fsm.DocumentKind) ([]fsm.DocumentInfo, <-chan str
 }
 
 func (b *fakeBroker) Sealer() (fsm.Sealer, bool)  { return fsm.Sealer{}, !b.noSecret }
+func (b *fakeBroker) Ticket() (fsm.Ticket, bool)  { return fsm.Ticket{}, true }
 func (b *fakeBroker) NowMs() int64                { return 0 }
 func (b *fakeBroker) LeaderTimeMs() (int64, bool) { return 0, true }
 func (b *fakeBroker) SpoolState(string) fsm.Code  { return b.state }

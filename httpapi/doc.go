@@ -30,6 +30,7 @@
 // The handlers are named after their subjects:
 //
 //	send.go, receive.go, settle.go    single messages; batch*.go has the -batch endpoints
+//	call.go                           the header that names a call, and tickets
 //	idempotency.go                    the deduplication keys that derive from Idempotency-Key
 //	export.go, provenance.go          an exported message, and what only an import may set
 //	wait.go                           long polls

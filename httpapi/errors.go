@@ -89,6 +89,8 @@ var (
 		message: "A different job in this queue already has this id. Nothing was changed. Start the job with a new id."}
 	problemDedupInFlight = &problem{status: 409, kind: "dedup_in_flight",
 		message: "Another send with the same deduplication key is still in progress, so this request stored nothing. Retry shortly to learn the outcome."}
+	problemCallForgotten = &problem{status: 409, kind: "call_forgotten",
+		message: "The cluster cannot tell whether an earlier attempt of this call was stored, so this request stored nothing. If no earlier attempt has an unknown outcome, start a new call with a new ticket."}
 	problemReceiveKeySpent = &problem{status: 409, kind: "receive_key_spent",
 		message: "This receive key was already used, and all of its leases have ended. No message was delivered. Receive again with a new key."}
 	problemPredecessorFailed = &problem{status: 409, kind: "predecessor_failed",
@@ -107,7 +109,7 @@ var (
 	problemKeyLookups      = unavailable(fsm.NotAppliedError("this node is checking too many unknown API keys"))
 
 	problemUnconfirmed = &problem{status: 500, kind: "operation_unconfirmed",
-		message: "The outcome of this request is unknown: it may have been applied, or may still be. It is safe to retry with the same deduplication key, the same receive key or repeatable=true. Check the current state before you retry any other request."}
+		message: "The outcome of this request is unknown: it may have been applied, or may still be. It is safe to retry with the same Spoolraft-Call, the same deduplication key, the same receive key or repeatable=true. Check the current state before you retry any other request."}
 )
 
 var problemClusterUnconfirmed = &problem{status: 500, kind: "operation_unconfirmed",
@@ -417,6 +419,8 @@ func problemOfCode(code fsm.Code, queue string) *problem {
 		return problemDedupDisabled
 	case fsm.CodeDedupInFlight:
 		return problemDedupInFlight
+	case fsm.CodeCallForgotten:
+		return problemCallForgotten
 	case fsm.CodeReceiveKeySpent:
 		return problemReceiveKeySpent
 	case fsm.CodePredecessorFailed:

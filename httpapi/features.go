@@ -24,6 +24,7 @@ func listFeatures(c *request) *problem {
 	if c.s.broker.Rules() >= fsm.NoRetention {
 		features = append(features, "noRetention")
 	}
+	c.issueTicket()
 	c.respondJSON(http.StatusOK, featuresJSON{features})
 	return nil
 }

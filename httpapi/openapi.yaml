@@ -874,6 +874,11 @@ paths:
         Without `Spooler-Dedup-String` or `Spooler-Dedup-Hash`, the header `Idempotency-Key` supplies the deduplication key, together with the payload,
         attributes, group and tenant. The same value with other content is another message. Like any key, it gets 400 `dedup_disabled` if the queue has no window.
 
+        With the header `Spoolraft-Call`, such as `ticket=T; id=RANDOM`, a repeat of the request stores nothing and gets 200, without a key or a window.
+        The ticket is the `Spoolraft-Ticket` of an earlier response to `listFeatures` or to such a request. Add the query parameter `repeatable` with the
+        value `true` to each repeat. If the cluster cannot tell whether an earlier attempt was stored, the response is 409 `call_forgotten`.
+        docs/reference/http-calls.md has the rules.
+
         Instead of a delay, the header `Spooler-Deliver-At` may give an RFC 3339 time with an offset, up to ten years ahead.
         With the header `Spooler-Priority`, from 0 to 9, the message passes those of its tenant that have a lower priority.
       parameters:
@@ -889,8 +894,9 @@ paths:
       requestBody: { $ref: "#/components/requestBodies/Payload" }
       responses:
         "200":
-          description: The deduplication key is already known, and nothing was stored.
+          description: The deduplication key or the call is already known, and nothing was stored.
           headers:
+            Spooler-Handle: { $ref: "#/components/headers/Handle" }
             X-Request-Id: { $ref: "#/components/headers/RequestId" }
             Spooler-Leader: { $ref: "#/components/headers/Leader" }
             Spooler-Message-Id: { $ref: "#/components/headers/MessageId" }
@@ -1432,6 +1438,7 @@ paths:
         two items have the same deduplication key, the one applied later gets 200 with the other's id. An invalid item fails alone, but
         the later items of its group get 409 `predecessor_failed`. A malformed batch gets 400 as a whole.
         As in a send, the header `Idempotency-Key` deduplicates each item that has no key of its own. Equal items of one batch are all stored.
+        As in a send, the header `Spoolraft-Call` and the query parameter `repeatable` make the request safe to repeat.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/queueName"
@@ -1830,6 +1837,7 @@ paths:
         Requires the scope `send`. The body is the payload. If the deduplication key was already used within the topic's window, nothing
         is stored and the response is 200 with the original publish id. A W3C `traceparent` header, or a `Message-Traceparent` that overrides it, is stored with every copy.
         As in a send, the header `Spooler-Deliver-At`, the header `Spooler-Priority` and the header `Idempotency-Key` are accepted.
+        As in a send, the header `Spoolraft-Call` and the query parameter `repeatable` make the request safe to repeat.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/topicName"
@@ -1875,6 +1883,7 @@ paths:
       description: |
         Requires the scope `send`. It works like `send-batch`, and the ids are publish ids. Each item reaches all of its queues or none,
         but the batch is not atomic.
+        As in a send, the header `Spoolraft-Call` and the query parameter `repeatable` make the request safe to repeat.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/topicName"
@@ -2678,7 +2687,7 @@ paths:
       responses:
         "200":
           description: The features.
-          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" } }
+          headers: { Spoolraft-Ticket: { $ref: "#/components/headers/Ticket" }, X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" } }
           content:
             application/json:
               schema: { $ref: "#/components/schemas/Features" }
@@ -2953,6 +2962,11 @@ components:
         Whether the responding node was the leader when the request arrived. Any node accepts any request, but a follower forwards
         writes to the leader, which costs a round trip.
       schema: { type: string, enum: ["true", "false"] }
+    Ticket:
+      description: |
+        A ticket for the `Spoolraft-Call` of later sends with this API key. The response to such a send has one too. It is absent
+        until an upgrade from 0.10.0 is finished.
+      schema: { type: string, example: 9f3c51e0a27b64d8-1a2f }
     UninformedNodes:
       description: |
         The nodes that may not have learned of the change, separated by commas. Until such a node reaches the leader again, it
@@ -4498,7 +4512,7 @@ components:
     Conflict:
       description: |
         The request conflicts with the current state. The kind is `queue_exists`, `queue_deleting`, `queue_busy`, `not_failed`, `not_delayed`,
-        `job_exists`, `dedup_in_flight`, `dedup_claimed`, `receive_key_spent`, `topic_exists` or `no_subscription`.
+        `job_exists`, `call_forgotten`, `dedup_in_flight`, `dedup_claimed`, `receive_key_spent`, `topic_exists` or `no_subscription`.
       headers:
         X-Request-Id: { $ref: "#/components/headers/RequestId" }
         Spooler-Leader: { $ref: "#/components/headers/Leader" }
@@ -4554,7 +4568,7 @@ components:
       content:
         application/json:
           schema: { $ref: "#/components/schemas/ApiError" }
-          example: {"kind": "operation_unconfirmed", "message": "The outcome of this request is unknown: it may have been applied, or may still be. It is safe to retry with the same deduplication key, the same receive key or repeatable=true. Check the current state before you retry any other request."}
+          example: {"kind": "operation_unconfirmed", "message": "The outcome of this request is unknown: it may have been applied, or may still be. It is safe to retry with the same Spoolraft-Call, the same deduplication key, the same receive key or repeatable=true. Check the current state before you retry any other request."}
     Unavailable:
       description: |
         The cluster cannot process the request now, and did not apply it. The kind is `upgrade_pending` if some nodes do not support

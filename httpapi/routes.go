@@ -93,8 +93,8 @@ var operations = []operation{
 	{name: "topic_match", method: http.MethodPost, path: topicPath + "/match", scope: ScopeRead, body: bodyJSON, run: matchTopic},
 	{name: "subscribe", method: http.MethodPut, path: subscriptionPath, scope: ScopeAdmin, body: bodyJSON, run: subscribe},
 	{name: "unsubscribe", method: http.MethodDelete, path: subscriptionPath, scope: ScopeAdmin, run: unsubscribe},
-	{name: "publish", method: http.MethodPost, path: topicPath + "/publish", scope: ScopeSend, headers: takesMessage, body: bodyPayload, run: send},
-	{name: "publish_batch", method: http.MethodPost, path: topicPath + "/publish-batch", scope: ScopeSend, body: bodyBatch, run: sendBatch},
+	{name: "publish", method: http.MethodPost, path: topicPath + "/publish", scope: ScopeSend, headers: takesMessage, query: paramRepeatable.bit(), body: bodyPayload, run: send},
+	{name: "publish_batch", method: http.MethodPost, path: topicPath + "/publish-batch", scope: ScopeSend, query: paramRepeatable.bit(), body: bodyBatch, run: sendBatch},
 
 	{name: "schedule_put", method: http.MethodPut, path: schedulePath, scope: ScopeAdmin | ScopeSend, body: bodyJSON, run: putSchedule},
 	{name: "schedule_get", method: http.MethodGet, path: schedulePath, scope: ScopeRead, orScope: ScopeAdmin, run: getSchedule},
@@ -108,7 +108,7 @@ var operations = []operation{
 	{name: "job_stop", method: http.MethodDelete, path: jobPath, scope: ScopeReceive, run: stopJob},
 	{name: "jobs_list", method: http.MethodGet, path: queuePath + "/jobs", scope: ScopeRead, run: listJobs},
 
-	{name: "send", method: http.MethodPost, path: queuePath + "/send", scope: ScopeSend, headers: takesMessage, query: paramHandle.bit(), body: bodyPayload, run: send},
+	{name: "send", method: http.MethodPost, path: queuePath + "/send", scope: ScopeSend, headers: takesMessage, query: paramHandle.bit() | paramRepeatable.bit(), body: bodyPayload, run: send},
 	{name: "receive", method: http.MethodPost, path: queuePath + "/recv", scope: ScopeReceive, query: paramWait.bit() | receiveOptions, run: receive},
 	{name: "ack", method: http.MethodPost, path: spoolPath + "/ack", scope: ScopeReceive, headers: takesLease, query: paramRepeatable.bit(), lane: laneSettlements, command: fsm.OpAck, run: settle},
 	{name: "nack", method: http.MethodPost, path: spoolPath + "/nack", scope: ScopeReceive, headers: takesLease | takesDelay | takesReason, query: paramRepeatable.bit(), lane: laneSettlements, command: fsm.OpNack, run: settle},
@@ -125,7 +125,7 @@ var operations = []operation{
 	{name: "ack_and_send", method: http.MethodPost, path: spoolPath + "/ack-and-send", scope: ScopeSend | ScopeReceive,
 		headers: takesLease | takesTarget | takesMessage, query: paramHandle.bit() | paramRepeatable.bit(), body: bodyPayload, lane: laneAckAndSend, run: ackAndSend},
 
-	{name: "send_batch", method: http.MethodPost, path: queuePath + "/send-batch", scope: ScopeSend, query: paramHandle.bit(), body: bodyBatch, run: sendBatch},
+	{name: "send_batch", method: http.MethodPost, path: queuePath + "/send-batch", scope: ScopeSend, query: paramHandle.bit() | paramRepeatable.bit(), body: bodyBatch, run: sendBatch},
 	{name: "receive_batch", method: http.MethodPost, path: queuePath + "/recv-batch", scope: ScopeReceive, query: paramMax.bit() | paramWait.bit() | receiveOptions | paramPerGroup.bit() | paramLeasesOnly.bit(), run: receiveBatch},
 	{name: "settle_batch", method: http.MethodPost, path: spoolPath + "/settle-batch", scope: ScopeReceive, query: paramRepeatable.bit(), body: bodyBatch, lane: laneSettlements, run: settleBatch},
 

@@ -11,7 +11,13 @@ import (
 // send stores a message in the queue that the path names, or publishes it to the topic that the path
 // names.
 func send(c *request) *problem {
-	return c.store(&fsm.Command{Op: fsm.OpSend})
+	call, p := c.readCall(1)
+	if p != nil {
+		return p
+	}
+	command := &fsm.Command{Op: fsm.OpSend}
+	call.mark(command, 0)
+	return c.store(command)
 }
 
 func ackAndSend(c *request) *problem {
@@ -47,13 +53,13 @@ func (c *request) store(command *fsm.Command) *problem {
 		return p
 	}
 	c.setMessageID(result.ID)
+	if handle := c.handleFor(&result, command.Call != nil && !command.Keyed); handle != "" {
+		c.set(headerHandle, handle)
+	}
 	if result.Code == fsm.CodeDuplicate {
 		c.outcome = outcomeDuplicate
 		c.respond(http.StatusOK)
 		return nil
-	}
-	if c.query.handle {
-		c.set(headerHandle, c.sealer.Seal(tokenOf(fsm.Handle, &result)))
 	}
 	c.warnIfUngrouped(&result)
 	if c.topic != "" {

@@ -67,6 +67,7 @@ func (b *broker) ConfirmPermit(context.Context) error                           
 func (b *broker) Uninformed(context.Context) []string                             { return nil }
 func (b *broker) LeaderTimeMs() (int64, bool)                                     { return 0, true }
 func (b *broker) Rules() fsm.Version                                              { return fsm.LastVersion }
+func (b *broker) Ticket() (fsm.Ticket, bool)                                      { return fsm.Ticket{}, true }
 func (b *broker) Leads() bool                                                     { return true }
 
 func (b *broker) Read(context.Context, fsm.Query) (fsm.Answer, error)      { return fsm.Answer{}, b.err }

@@ -63,6 +63,13 @@ func (r *Replica) Sealer() (fsm.Sealer, bool) {
 	return r.m.Sealer()
 }
 
+// Ticket calls [fsm.Machine.Ticket].
+func (r *Replica) Ticket() (fsm.Ticket, bool) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.m.Ticket()
+}
+
 // SpoolState calls [fsm.Machine.SpoolState].
 func (r *Replica) SpoolState(spool string) fsm.Code {
 	r.mu.RLock()

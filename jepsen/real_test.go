@@ -25,6 +25,7 @@ var shortRuns = map[string]string{
 	"lifecycle":  "--workload lifecycle --faults partition-leader --time 15s --every 3s --seed 103 --patience 3m",
 	"delivery":   "--workload delivery --faults kill-leader,drop-answers --link-delay 2ms --time 15s --every 3s --seed 104 --patience 3m",
 
+	"calls":        "--workload calls --faults kill-leader,drop-answers --time 8s --every 1s --rate 100 --seed 109 --patience 3m",
 	"revocation":   "--workload revocation --faults partition,kill --time 8s --every 1s --rate 100 --seed 108 --patience 3m",
 	"backlog":      "--workload backlog --backlog-mib 48 --time 8s --every 1s --rate 50 --seed 107 --patience 5m",
 	"sqs-standard": "--workload sqs-standard --faults kill-leader,drop-answers --time 8s --every 1s --rate 50 --seed 105 --patience 3m",

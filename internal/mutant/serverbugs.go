@@ -145,6 +145,14 @@ var ServerBugs = []Bug{{
 	Rules: []string{"election", "failover", "service"},
 	Edits: []Edit{{"cluster/internal/mesh/distance.go", "len(r) == 0", enabled}},
 }, {
+	Name: "call-remembers-one-message", Breaks: "the repeat of a call stores all messages but its first again",
+	Rules: []string{"keys"}, Quick: true,
+	Edits: []Edit{{"fsm/send_call.go", "run.Item <= item &&", "!(BUG && item > 0) && OLD"}},
+}, {
+	Name: "superseded-call-stored-again", Breaks: "a delayed attempt is stored again after its session has made another call",
+	Run: "--workload calls --nodes 1 --time 2s --rate 150 --seed 1", Checkers: []string{"keys"}, Quick: true,
+	Edits: []Edit{{"fsm/send_call.go", "latest.Number >= c.Call.Number", disabled}},
+}, {
 	Name: "double-append", Breaks: "some sends are stored twice, starting with the first",
 	Run: "--workload keyed-send --nodes 1 --time 2s --rate 150 --seed 1", Checkers: []string{"messages"}, Quick: true,
 	Edits: []Edit{{"fsm/send.go", "r = m.enqueue(q, c)", "OLD; if BUG && r.ID.Message%10 == 1 { again := *c; again.Keyed = false; m.enqueue(q, &again) }"}},

@@ -193,7 +193,19 @@ func (a *author) send() fsm.Command {
 		c.Key, c.Attempt = a.key(), sometimes(a, 5, oneOf[uint8](a.dice, 1, 2, fsm.MaxAttempt))
 		c.Scope = since(a, fsm.KeyScopes, sometimes(a, 3, &fsm.KeyScope{OtherKey: a.key(), Unmarked: a.oneIn(2), Revision: uint64(a.below(2))}))
 	}
+	if since(a, fsm.Calls, a.oneIn(3)) {
+		c.Call, c.CallItem = a.call(), uint16(a.below(3))
+	}
 	return c
+}
+
+// call returns one of the latest calls of two sessions. The model sees only the calls of explorers, so the ticket is one
+// that is valid whatever the others have recorded.
+func (a *author) call() *fsm.Call {
+	return &fsm.Call{
+		Session: fsm.FingerprintOf(fmt.Sprint(a.spool, a.below(2))), Number: uint64(a.payloads/16 + a.below(2)),
+		Ticket: fsm.Ticket{Cluster: a.reference.clusterHash()},
+	}
 }
 
 func (a *author) ordered() fsm.Command {
@@ -262,7 +274,7 @@ func (a *author) settle() fsm.Command {
 		}
 	case fsm.OpAckAndSend:
 		c = a.send()
-		c.Op, c.Attempt = fsm.OpAckAndSend, 0
+		c.Op, c.Attempt, c.Call, c.CallItem = fsm.OpAckAndSend, 0, nil, 0
 	}
 	c.Token, c.Repeatable = a.token(sort, state), a.oneIn(2)
 	return c

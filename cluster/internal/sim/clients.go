@@ -114,6 +114,8 @@ type client struct {
 	only *process // if not nil, the process that gets all commands
 	last *process // the process that served the last request
 
+	session fsm.Call // the latest call
+
 	ballast []fsm.Command // These commands lead each request, to make it bulk work. Their outcomes are ignored.
 }
 
@@ -147,23 +149,47 @@ func (p *process) loses(commands []fsm.Command) bool {
 	return p.machine.conditions().losesLarge && bytes >= simnet.MTU
 }
 
-// produce sends a few messages, and retries the keyed ones until their outcome is known. Sometimes it then
+// produce sends a few messages, and retries those with a key or a call until their outcome is known. Sometimes it then
 // checks at once that they are stored, with a read or a repeated send.
 func (c *client) produce() {
 	messages := make([]*message, 1+c.dice.below(3))
+	call := c.sometimesCall()
 	for i := range messages {
-		messages[i] = c.run.ledger.newMessage(c.dice.below(c.run.Payload), !c.dice.oneIn(4))
+		messages[i] = c.run.ledger.newMessage(c.dice.below(c.run.Payload), call == nil && !c.dice.oneIn(4))
+		messages[i].call, messages[i].item = call, uint16(i)
 	}
 	for open := messages; len(open) > 0; {
 		if open = c.send(open); len(open) > 0 {
 			time.Sleep(retryPause)
 		}
 	}
-	if stored := c.run.ledger.repeatable(messages); len(stored) > 0 && c.dice.oneIn(4) {
+	stored := c.run.ledger.repeatable(messages)
+	if call != nil {
+		stored = c.run.ledger.acknowledged(messages)
+	}
+	if len(stored) > 0 && c.dice.oneIn(4) {
 		c.send(stored)
 	} else if c.dice.oneIn(2) {
 		_, _ = c.read() // Ignore the error, because a failed read violates no rule.
 	}
+}
+
+// sometimesCall returns the name of the client's next call, or nil. The ticket may be from a node that is far behind.
+func (c *client) sometimesCall() *fsm.Call {
+	p := c.run.anyProcess()
+	if p == nil || !c.dice.oneIn(3) {
+		return nil
+	}
+	ticket, ok := p.Ticket()
+	if !ok {
+		return nil
+	}
+	if c.session.Number == 0 {
+		c.session.Session = fsm.FingerprintOf(fmt.Sprint("producer ", c.run.sessions.Add(1)))
+	}
+	c.session.Number++
+	c.session.Ticket = ticket
+	return new(c.session)
 }
 
 // send makes one attempt to send the messages, and returns the messages that must be retried.
@@ -171,6 +197,9 @@ func (c *client) send(messages []*message) (open []*message) {
 	commands := make([]fsm.Command, len(messages))
 	for i, m := range messages {
 		commands[i] = fsm.Command{Op: fsm.OpSend, Spool: fsm.DefaultSpool, Queue: queues[0], Payload: m.payload, Keyed: m.keyed}
+		if m.call != nil {
+			commands[i].Call, commands[i].CallItem = m.call, m.item
+		}
 		if m.keyed {
 			commands[i].Key = fsm.FingerprintOf(m.name)
 		}

@@ -221,6 +221,12 @@ func (e *explorer) burst(timeout time.Duration) []fsm.Outcome {
 		}
 		sends[i].Payload, sends[i].Keyed, sends[i].Key = e.payload(size), true, fsm.FingerprintOf(fmt.Sprint(e.below(10*len(sends))))
 	}
+	if since(&e.author, fsm.Calls, e.oneIn(2)) {
+		call := e.author.call()
+		for i := range sends {
+			sends[i].Call, sends[i].CallItem = call, uint16(i)
+		}
+	}
 	if e.oneIn(4) {
 		sends = []fsm.Command{fsm.SendInOrder(sends)}
 	}

@@ -44,6 +44,8 @@ type counts struct{ added, acked uint64 }
 type message struct {
 	name, payload string
 	keyed         bool
+	call          *fsm.Call // set if the message has no key, and its client repeats it as part of a call
+	item          uint16
 
 	ids          [len(queues)]fsm.MessageID // the message's id in each queue; zero until a response or a delivery reveals it
 	acknowledged bool
@@ -124,7 +126,7 @@ func (l *ledger) known() counts {
 
 // sent records the outcome of an attempt to send m. The argument before holds the numbers of messages that
 // were known to have been stored and to have been acked when the attempt began. If m has a deduplication
-// key, sent reports whether the client must retry the send to learn whether m is stored.
+// key or a call, sent reports whether the client must retry the send to learn whether m is stored.
 func (l *ledger) sent(m *message, before counts, out fsm.Outcome) (retry bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -158,7 +160,7 @@ func (l *ledger) sent(m *message, before counts, out fsm.Outcome) (retry bool) {
 		m.refused = true
 		l.checkAbsent(m)
 	}
-	return m.keyed && !m.refused
+	return (m.keyed || m.call != nil) && !m.refused
 }
 
 // identify records that the message m has the given id. It reports a violation unless messages and ids
@@ -298,9 +300,14 @@ func (l *ledger) all() []*message {
 // repeatable returns the messages that a client can safely send again: those that have a deduplication key
 // and that the cluster has confirmed as stored.
 func (l *ledger) repeatable(messages []*message) []*message {
+	return slices.DeleteFunc(l.acknowledged(messages), func(m *message) bool { return !m.keyed })
+}
+
+// acknowledged returns the messages that the cluster has confirmed as stored.
+func (l *ledger) acknowledged(messages []*message) []*message {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(messages), func(m *message) bool { return !m.keyed || !m.acknowledged })
+	return slices.DeleteFunc(slices.Clone(messages), func(m *message) bool { return !m.acknowledged })
 }
 
 func (l *ledger) acknowledgedCount() (n int) {

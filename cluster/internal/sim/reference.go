@@ -183,6 +183,12 @@ func (f *reference) rules() fsm.Version {
 	return f.machine.Rules()
 }
 
+func (f *reference) clusterHash() uint64 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return fsm.ClusterHash(f.machine.ClusterID())
+}
+
 func (f *reference) image() *fsm.Image {
 	f.mu.Lock()
 	defer f.mu.Unlock()

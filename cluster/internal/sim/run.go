@@ -90,18 +90,19 @@ type run struct {
 	failed    chan struct{}
 
 	// Only the step that is being executed from the simulation's script (the [Schedule]) uses these fields.
-	clients *clients
-	blocked *blockedPoll
-	backup  []byte   // the backup that a restore uses
-	it      *machine // the most recently selected machine, which a schedule can refer to as "it"
-	small   *machine // the machine that has a small disk, or nil
-	calm    bool     // No fault has been injected since the schedule last checked the cluster.
-	slowed  bool     // A node or a link has been slow since the last check.
-	tenure  *tenure  // the leader and term that must stay unchanged; nil if a fault since the last check justifies an election
-	checks  int
-	bursts  int
-	dirs    int
-	report  Report
+	clients  *clients
+	sessions atomic.Int64 // how many producers have named a call
+	blocked  *blockedPoll
+	backup   []byte   // the backup that a restore uses
+	it       *machine // the most recently selected machine, which a schedule can refer to as "it"
+	small    *machine // the machine that has a small disk, or nil
+	calm     bool     // No fault has been injected since the schedule last checked the cluster.
+	slowed   bool     // A node or a link has been slow since the last check.
+	tenure   *tenure  // the leader and term that must stay unchanged; nil if a fault since the last check justifies an election
+	checks   int
+	bursts   int
+	dirs     int
+	report   Report
 }
 
 type violation struct {

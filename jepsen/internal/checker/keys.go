@@ -46,6 +46,14 @@ func checkKeys(x *index, r *report) {
 	}
 }
 
+// windowOf returns for how long the cluster remembers a key. The id of a named call counts as a key that outlasts the run.
+func (x *index) windowOf(k *key) int64 {
+	if k.attempts[0].Call {
+		return never / 2
+	}
+	return x.queue(k.name.queue).window
+}
+
 // claims returns the messages that were appended under the deduplication key k, in log order.
 func (x *index) claims(k *key) []claimed {
 	var list []claimed
@@ -75,7 +83,7 @@ func checkTwice(x *index, r *report, k *key, a, b claimed) {
 	if a.m.generation != b.m.generation || q.mayBeCleared(a.op.Start, b.by) {
 		return
 	}
-	if b.by < a.op.Start+q.window-x.tolerance {
+	if b.by < a.op.Start+x.windowOf(k)-x.tolerance {
 		r.add("appended-twice", fmt.Sprintf("the key %q of %s was appended as %s and again as %s within its window",
 			k.name.key, k.name.queue, a.m.id, b.m.id), a.op, b.op)
 	}
@@ -147,7 +155,7 @@ func checkHit(x *index, r *report, k *key, claims []claimed, hit *history.Op) {
 		return
 	}
 	c := claims[i]
-	if kept := q.window + x.tolerance; hit.Start > c.by+kept && hit.Start > x.windowStart(c, hit)+kept {
+	if kept := x.windowOf(k) + x.tolerance; hit.Start > c.by+kept && hit.Start > x.windowStart(c, hit)+kept {
 		r.add("remembered-too-long", fmt.Sprintf("the key %q had expired, but a send was reported as a duplicate of %s", k.name.key, c.m.id), c.op, hit)
 	}
 	for _, later := range claims[i+1:] {

@@ -14,6 +14,7 @@ import (
 // SendRequest describes one send. If Key is not empty, it is the deduplication key.
 type SendRequest struct {
 	Queue, Key, Payload string
+	Call                string // if set, Key is instead the id of a named call, and these are the other fields of its header
 	DelaySeconds        int
 	WantHandle          bool
 	Expect              string // if the request is invalid on purpose, the expected error kind
@@ -22,7 +23,9 @@ type SendRequest struct {
 
 func (r SendRequest) headers() map[string]string {
 	h := map[string]string{"Content-Type": "application/octet-stream"}
-	if r.Key != "" {
+	if r.Call != "" {
+		h["Spoolraft-Call"] = r.Call + "; id=" + r.Key
+	} else if r.Key != "" {
 		h["Spooler-Dedup-String"] = r.Key
 	}
 	if r.DelaySeconds > 0 {
@@ -43,9 +46,18 @@ func (r SendRequest) headers() map[string]string {
 
 func (r SendRequest) op(client int) *history.Op {
 	return &history.Op{
-		Client: client, Kind: history.Send, Queue: r.Queue, Key: r.Key, Payload: r.Payload,
+		Client: client, Kind: history.Send, Queue: r.Queue, Key: r.Key, Call: r.Call != "", Payload: r.Payload,
 		DelaySeconds: r.DelaySeconds, Envelope: r.Envelope, Expect: r.Expect,
 	}
+}
+
+// Ticket returns a node's ticket for named calls, or "". The request is not recorded.
+func (c *Client) Ticket(ctx context.Context, at Target) (ticket string) {
+	c.do(ctx, at, &history.Op{}, request{method: http.MethodGet, path: "/features", outsideSpool: true}, func(a response) error {
+		ticket = a.header.Get("Spoolraft-Ticket")
+		return nil
+	})
+	return ticket
 }
 
 // Send appends a message.
@@ -54,6 +66,9 @@ func (c *Client) Send(ctx context.Context, at Target, client int, r SendRequest)
 	query := url.Values{}
 	if r.WantHandle {
 		query.Set("handle", "true")
+	}
+	if r.Call != "" {
+		query.Set("repeatable", "true")
 	}
 	req := request{
 		method: http.MethodPost, path: "/queues/" + r.Queue + "/send", query: query,

@@ -75,6 +75,8 @@ type Op struct {
 	Caller string `json:"caller,omitempty"` // the API key that the request used, unless that is the harness's own
 	APIKey string `json:"apiKey,omitempty"` // the API key that the request creates or revokes
 
+	Call bool `json:"call,omitempty"` // whether Key is the id of a named call instead of a deduplication key
+
 	Invocation string `json:"invocation,omitempty"` // the id of the SDK call that an SQS request belongs to
 	Attempt    int    `json:"attempt,omitempty"`    // the attempt within that SDK call, starting at 1
 

@@ -29,6 +29,7 @@ func backOff(ctx context.Context, o *history.Op) bool {
 // keyed is a send with a deduplication key, and the state of its retries.
 type keyed struct {
 	queue, key   string
+	call         string // see [client.SendRequest]
 	branch       string // distinguishes the payloads of senders that share a key
 	delaySeconds int
 	moreBytes    int // the payload's padding
@@ -48,7 +49,7 @@ func (k *keyed) payload() string {
 
 // request returns the request for the next attempt.
 func (k *keyed) request() client.SendRequest {
-	return client.SendRequest{Queue: k.queue, Key: k.key, Payload: k.payload(), DelaySeconds: k.delaySeconds}
+	return client.SendRequest{Queue: k.queue, Key: k.key, Call: k.call, Payload: k.payload(), DelaySeconds: k.delaySeconds}
 }
 
 // status returns the status of the definite response, or 0 if there was none.
@@ -137,7 +138,7 @@ func (l *ledger) old(s *Session) *keyed {
 		return nil
 	}
 	k := l.closed[s.Dice.IntN(len(l.closed))]
-	return &keyed{queue: k.queue, key: k.key, branch: s.name("again") + "."}
+	return &keyed{queue: k.queue, key: k.key, call: k.call, branch: s.name("again") + "."}
 }
 
 // take returns the open sends and removes them from the ledger.

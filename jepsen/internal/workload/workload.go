@@ -112,6 +112,7 @@ const (
 	Backlog    = "backlog"
 	Revocation = "revocation"
 	Expiries   = "expiries"
+	Calls      = "calls"
 
 	Delivery        = "delivery"
 	OrderedPipeline = "ordered-pipeline"
@@ -133,6 +134,7 @@ var about = []struct{ name, text string }{
 	{Channel, "deliveries to a channel whose step calls a server that fails, hangs and dies, retried at other nodes until they are done"},
 	{Revocation, "API keys that are created, used and revoked, and then tried at every node"},
 	{Expiries, "keyed sends to a spool that is far above its quota, until 150,000 messages expire at once (needs a minute to prepare)"},
+	{Calls, "sends without keys to a queue without a window, retried as named calls at other nodes"},
 	{Delivery, "ordered groups, backoff and dead letters with keyed receives and repeatable settlements, while queues are paused and jobs run"},
 	{OrderedPipeline, "100 ordered groups that pass through three queues by repeatable ack-and-send; no lease may time out"},
 	{SQSStandard, "a standard queue and its dead-letter queue through the SQS API, with an SDK's retries and with reused invocation ids"},
@@ -174,6 +176,8 @@ func New(name string) (Workload, error) {
 		return &revocation{}, nil
 	case Expiries:
 		return expiries{newKeyedSend()}, nil
+	case Calls:
+		return &calls{}, nil
 	case Bulk:
 		return newBulk(), nil
 	case Backlog:

@@ -64,6 +64,11 @@ func TestEachCommittedDjangoTaskRuns(t *testing.T) {
 	db.sql("CREATE TABLE leader_was_killed ()")
 	must(t, <-ordered)
 	awaitAcked(committed)
+	// A task whose send lost its response can finish before a worker sends it again, and is READY until then.
+	await.UntilState(t, "the outbox is empty", func() (bool, string) {
+		rows := db.sql("SELECT count(*) FROM spoolraft_outbox")
+		return rows == "0", rows
+	})
 
 	c.checkFaults()
 	if programs.killed.Load() != 1 {

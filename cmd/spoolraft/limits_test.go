@@ -154,7 +154,7 @@ var sized = map[string]func(n int) request{
 	"`perSecond` of a job": func(n int) request {
 		return put(queuePath+"/jobs/paced", fmt.Sprintf(`{"action":"move","state":"failed","toOrigin":true,"perSecond":%d}`, n))
 	},
-	"`retentionSeconds` under a spool quota": func(n int) request {
+	"`retentionSeconds` other than 0, under a spool quota": func(n int) request {
 		return put(fmt.Sprint("/v1/spools/maxRetentionSeconds/queues/q", n), fmt.Sprintf(`{"retentionSeconds":%d}`, 60*n))
 	},
 	"`intervalMicros` of `recvRateLimit`": func(n int) request { return patch(fmt.Sprintf(`{"recvRateLimit":{"intervalMicros":%d,"burst":1}}`, n)) },

@@ -14,6 +14,7 @@ export const pageOf = queue => linkTo(`/queues/${encodeURIComponent(queue)}`);
 export const pageOfTopic = (topic, spoolName) => linkTo(`/topics/${encodeURIComponent(topic)}`, spoolName);
 
 let session = new AbortController(); // ends with the key: what is answered to it is for nobody else
+export const signedIn = () => session.signal;
 let terms = null; // what the key may do; null: not known, so that everything is offered
 
 /** Whether the key has a scope. What admin opens here is about all spools. */
@@ -28,13 +29,14 @@ export const mayReadPayloads = () => may('peek') || may('receive');
 
 /** An answer that is no success, or none at all (status 0). */
 export class Problem extends Error {
-  constructor(status, body) {
+  /** unknown tells whether a change may have happened all the same. */
+  constructor(status, body, unknown = status === 0 || status >= 500 && status !== 503 && status !== 507) {
     super(body.message ?? `The server responded with status ${status}.`);
-    Object.assign(this, { status, kind: body.kind, details: body.details ?? {} });
+    Object.assign(this, { status, kind: body.kind, details: body.details ?? {}, unknown });
   }
-  /** Whether a change may have happened all the same. */
-  get unknown() { return this.status === 0 || this.status >= 500 && this.status !== 503 && this.status !== 507; }
 }
+
+export const randomId = () => Array.from(crypto.getRandomValues(new BigUint64Array(2)), n => n.toString(36)).join('');
 
 let ahead = 0; // ms, of the node's clock where the browser's is wrong
 export const serverNow = () => Date.now() + ahead;
@@ -42,11 +44,13 @@ export const serverNow = () => Date.now() + ahead;
 const lost = 'This node is not responding. Try the console of another node.';
 
 /** A response of something between the browser and the node. It says nothing about the node or the key, so it has status 0. */
-const proxyProblem = ({ status, redirected }) => new Problem(0, {
-  kind: 'proxy',
-  message: `A proxy in front of this node ${redirected ? 'redirected the request' : `responded with status ${status}`}. ${redirected || status < 500
-    ? 'It may need you to sign in, and must pass on the Authorization header with the API key.' : 'The node may be down.'}`,
-});
+function proxyProblem({ status, redirected }) {
+  const advice = status === 413 ? 'The request is larger than it allows.'
+    : redirected || status < 500 ? 'It may need you to sign in, and must pass on the Authorization header with the API key.' : 'The node may be down.';
+  const message = `A proxy in front of this node ${redirected ? 'redirected the request' : `responded with status ${status}`}. ${advice}`;
+  const wasRefused = status >= 400 && status < 500;
+  return new Problem(0, { kind: 'proxy', message }, !wasRefused);
+}
 
 /** The node's errors are JSON with a message, and it asks only for a bearer token. */
 async function problemOf(answer) {

@@ -1,6 +1,7 @@
 // The list of a spool's schedules.
 
-import { call, changeSchedule, deleteSchedule, mayInSpools, pageOf, pageOfTopic, schedules, serverNow, spool } from './api.js';
+import { changeSchedule, deleteSchedule, mayInSpools, pageOf, pageOfTopic, schedules, serverNow, spool } from './api.js';
+import { Sending } from './calls.js';
 import { duration } from './forms.js';
 import { pagedListing } from './listing.js';
 import { attributeList, payloadViewer } from './payload.js';
@@ -46,14 +47,15 @@ function askToSend(schedule) {
     ...delaySeconds && { 'Spooler-Delay-Seconds': delaySeconds },
     ...priority && { 'Spooler-Priority': priority },
   };
-  const post = key => call('POST', pathOf({ queue, topic }), { headers: { ...headers, ...key }, body: bytesOf(schedule) });
-  // The key makes a second attempt safe, but a target without a deduplication window rejects it.
-  const send = () => post({ 'Spooler-Dedup-String': `${name} ${tick}` }).catch(error => error.kind === 'dedup_disabled' ? post() : Promise.reject(error));
+  const sending = new Sending(pathOf({ queue, topic }), { headers, body: bytesOf(schedule) });
   return confirm({
     title: `Send the message of schedule ${name} in spool ${spool.get()} now?`, verb: 'Send',
     text: `It goes to ${queue ? `queue ${queue}` : `topic ${topic}`} in addition to the planned ticks.`,
-    act: async () => {
-      const answer = await send();
+    act: async signal => {
+      const answer = await sending.run(signal).catch(error => {
+        if (!sending.uncertain) throw error;
+        throw new Error(`The message may have been stored. ${sending.repeatable ? 'Press Send again. It will be stored only once.' : 'Check its target before you send it again.'}`);
+      });
       return answer.headers.get('Spooler-Copies') === '0' ? 'It was published, but reached no queue.' : `It is stored as ${answer.headers.get('Spooler-Message-Id')}.`;
     },
   });

@@ -1,4 +1,5 @@
-import { call, linkTo, may, pageOfTopic, queueNames, queuePath, spool, topicNames, topicPath } from './api.js';
+import { linkTo, may, pageOfTopic, queueNames, queuePath, signedIn, spool, topicNames, topicPath } from './api.js';
+import { Sending } from './calls.js';
 import { copyButton, h, plural, set, time } from './ui.js';
 import { attributesField, attributesOf, duration, field, nameField, optionalLabel, unformatted } from './forms.js';
 
@@ -57,24 +58,34 @@ function makeForm(kind, refused) {
     while (log.children.length > 50) log.lastChild.remove();
   };
 
-  /** Sends what the form has, and says what the answer means for the message. Returns whether it may be stored. */
+  let unfinished; // the call of the form's message, while its outcome is unknown
+
+  /** Sends what the form has, and says what the answer means for the message. Returns whether sending it again could store a second copy. */
   const send = async ({ payload, file, ...options }) => {
-    const where = `${kind} ${options[kind]} in spool ${spool.get()}`;
+    const where = `${kind} ${options[kind]} in spool ${spool.get()}`, path = pathOf(options);
+    const sending = unfinished?.path === path ? unfinished.sending : new Sending(path, { headers: headersOf(options), body: file.name ? file : payload });
+    unfinished = { path, sending };
     try {
-      const answer = await call('POST', pathOf(options), { headers: headersOf(options), body: file.name ? file : payload });
+      const answer = await sending.run(signedIn());
+      unfinished = undefined;
       const what = `${item} ${answer.headers.get('Spooler-Message-Id')} of ${where}`, copies = answer.headers.get('Spooler-Copies');
       const link = options.topic && may('read') && h('a', { href: pageOfTopic(options.topic) }, 'Show subscriptions');
-      if (answer.status !== 201) tell('200 Duplicate.', 'info', `${what} has the same deduplication key, so nothing was stored.`);
+      const isNew = answer.status === 201;
+      if (!isNew && !options.key) tell('200 Stored.', 'good', `${what} was stored by an attempt whose response was lost. There is no second copy. `, link);
+      else if (!isNew && sending.uncertain) tell('200 Stored once.', 'good', `${what} has this deduplication key. It is from an attempt whose response was lost, or from an earlier send.`);
+      else if (!isNew) tell('200 Duplicate.', 'info', `${what} has the same deduplication key, so nothing was stored.`);
       else if (copies === '0') tell('201 Reached no queue.', 'warn', `${what} was accepted, but no copy was stored. `, link);
       else tell('201 Stored.', 'good', `${what} is on disk on a quorum of nodes${copies ? `, as ${plural(Number(copies), 'copy', 'copies')}` : ''}. `, link);
       if (answer.headers.has('Spooler-Warning')) tell('Warning:', 'warn', answer.headers.get('Spooler-Warning'));
-      return true;
+      return !options.key;
     } catch (error) {
       if (refused(error) || error.name === 'AbortError') return false;
-      const again = options.key ? 'Send it again with the same deduplication key. It will be stored only once.' : `Check ${where} before you send it again, or you may create a duplicate.`;
-      if (error.unknown) tell(`${error.status || 'No response'}: the message may have been stored.`, 'warn', again);
-      else tell(`${error.status} Not stored.`, 'bad', error.message);
-      return error.unknown;
+      if (!sending.repeatable) unfinished = undefined;
+      const isSafe = sending.repeatable || options.key !== '';
+      const again = isSafe ? `Press ${verb} again without editing it. It will be stored only once.` : `Check ${where} before you send it again, or you may create a duplicate.`;
+      if (sending.uncertain) tell(`${error.status || 'No response'}: the message may have been stored.`, 'warn', again);
+      else tell(`${error.status || ''} Not stored.`, 'bad', error.message);
+      return !isSafe;
     }
   };
 
@@ -91,14 +102,16 @@ function makeForm(kind, refused) {
   const submit = async event => {
     event.preventDefault();
     if (busy || sent) return; // a double click, or Enter held down
-    const message = written();
     become(true, false);
-    const stored = await send(message);
-    become(false, stored && !message.key);
+    become(false, await send(written()));
+  };
+  const edited = () => {
+    unfinished = undefined;
+    become(busy, false);
   };
   const payload = field('Payload', { name: 'payload', rows: 3, spellcheck: 'false' }, null, 'textarea');
   const file = field('Or send a file', { name: 'file', type: 'file', onchange: event => { payload.hidden = event.target.files.length > 0; } });
-  const form = h('form', { class: 'panel form columns', onsubmit: submit, oninput: () => become(busy, false) },
+  const form = h('form', { class: 'panel form columns', onsubmit: submit, oninput: edited },
     nameField(label, kind, may('read') && names),
     field('Deduplication key', { name: 'key', maxlength: 256, pattern: '[ -~]+', ...unformatted }, 'Identifies the message, like an order number. Repeats with the same key are stored once.'),
     field('Delay', { name: 'delay', pattern: duration.pattern, placeholder: 'none', ...unformatted }, 'How long the message stays hidden, such as 10m.'),

@@ -3,12 +3,14 @@
 package console
 
 import (
+	"math"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/chromedp/chromedp"
@@ -19,21 +21,42 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// dropResponses starts a proxy in front of the node. The proxy forwards requests for the queue
-// "lost", but never returns their responses.
-func dropResponses(t *testing.T, node *parts.Node) string {
+// lossyProxy is a proxy that lets the node act on a change, and then answers it with 504.
+type lossyProxy struct {
+	url         string
+	losses      atomic.Int64 // how many responses it has yet to lose
+	hideTickets atomic.Bool  // as during an upgrade from 0.10.0
+}
+
+func startLossyProxy(t *testing.T, node *parts.Node) *lossyProxy {
 	t.Helper()
-	proxy := proxyTo(t, node)
+	p, proxy := &lossyProxy{}, proxyTo(t, node)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !strings.Contains(r.URL.Path, "/queues/lost/") {
+		changes := r.Method != http.MethodGet && !strings.HasSuffix(r.URL.Path, "/preview")
+		switch {
+		case r.URL.Path == "/v1/features" && p.hideTickets.Load():
+			w.Header().Set("Content-Type", "application/json")
+		case changes && p.losses.Load() > 0:
+			p.losses.Add(-1)
+			proxy.ServeHTTP(httptest.NewRecorder(), r)
+			w.WriteHeader(http.StatusGatewayTimeout)
+		default:
 			proxy.ServeHTTP(w, r)
-			return
 		}
-		proxy.ServeHTTP(httptest.NewRecorder(), r)
-		<-r.Context().Done()
 	}))
 	t.Cleanup(server.Close)
-	return server.URL
+	p.url = server.URL
+	return p
+}
+
+// wantTotal fails the test unless the queue has the given number of messages.
+func wantTotal(t *testing.T, c *client.Client, queue string, want int64) {
+	t.Helper()
+	s, err := c.Stats(t.Context(), client.List{}, queue)
+	must(t, err)
+	if got := s.Queues.Items[0].Stats.Total; got != want {
+		t.Errorf("%s has %d messages, not %d", queue, got, want)
+	}
 }
 
 // The send form suggests queue names, shows the equivalent shell command, and sends a file
@@ -85,18 +108,15 @@ func TestSendForm(t *testing.T) {
 func TestSendOnce(t *testing.T) {
 	node, c, _ := startNode(t)
 	fill(t, c, "orders", 0)
-	fill(t, c, "lost", 0)
-	b := openBrowser(t, dropResponses(t, node)+"/console/")
-	stored := func(queue string, want int64) {
-		t.Helper()
-		s, err := c.Stats(t.Context(), client.List{}, queue)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := s.Queues.Items[0].Stats.Total; got != want {
-			t.Errorf("%s has %d messages, not %d", queue, got, want)
-		}
-	}
+	fill(t, c, "copies", 0)
+	_, err := c.CreateTopic(t.Context(), "events", client.TopicSettings{})
+	must(t, err)
+	_, err = c.Subscribe(t.Context(), "events", "copies", client.SubscribeOptions{})
+	must(t, err)
+	_, err = c.PutSchedule(t.Context(), "yearly", client.ScheduleSettings{Cron: "0 0 29 2 *", Queue: "copies"})
+	must(t, err)
+	proxy := startLossyProxy(t, node)
+	b := openBrowser(t, proxy.url+"/console/")
 	answers := func(n string) {
 		t.Helper()
 		b.await(n+" answers", `document.querySelectorAll('ol.log li').length === `+n)
@@ -114,16 +134,44 @@ func TestSendOnce(t *testing.T) {
 	b.press("Allow another copy")
 	b.write("", kb.Enter) // "Allow another copy" has moved the focus to the Send button, so Enter sends.
 	answers("2")
-	stored("orders", 2)
+	wantTotal(t, c, "orders", 2)
 
-	b.write("queue", strings.Repeat("\b", len("orders"))+"lost"+kb.Enter+kb.Enter)
-	b.see("Sending…")
-	b.see("No response: the message may have been stored. Check queue lost in spool default")
+	proxy.losses.Store(2)
+	b.write("payload", "1")
+	b.click("form button.main")
+	b.see("200 Stored. Message 1-3 of queue orders")
+	wantTotal(t, c, "orders", 3)
+
+	proxy.losses.Store(math.MaxInt64)
+	b.write("payload", "2")
+	b.click("form button.main")
+	b.see("No response: the message may have been stored. Press Send again")
+	proxy.losses.Store(0)
+	b.click("form button.main")
+	b.see("200 Stored. Message 1-4 of queue orders")
+	wantTotal(t, c, "orders", 4)
+
+	proxy.hideTickets.Store(true)
+	proxy.losses.Store(1)
+	b.write("payload", "3")
+	b.click("form button.main")
+	b.see("No response: the message may have been stored. Check queue orders in spool default")
 	b.write("", kb.Enter)
 	b.press("Allow another copy")
-	answers("3")
-	stored("lost", 1)
-	b.open("#/queues/lost", "Loading…") // The user can still leave the page.
-	b.press("Queues")
-	b.see("2 queues in spool default")
+	answers("6")
+	wantTotal(t, c, "orders", 5)
+	proxy.hideTickets.Store(false)
+
+	proxy.losses.Store(1)
+	b.open("#/send?topic=events", "Publish a message")
+	b.click("form button.main")
+	b.see("200 Stored. Publish")
+	wantTotal(t, c, "copies", 1)
+
+	proxy.losses.Store(1)
+	b.open("#/schedules", "yearly")
+	b.pressIn("yearly", "Send now")
+	b.click("dialog button.main")
+	b.see("It is stored as")
+	wantTotal(t, c, "copies", 2)
 }

@@ -13,6 +13,8 @@ type Deadline struct {
 	// sending side looks the same, so LeftFrom gives it time to be served.
 	Left     <-chan struct{}
 	LeftFrom time.Time
+	// Waited is how long the client has tried before. It moves the request ahead among those of its owner in a [Pool].
+	Waited time.Duration
 }
 
 // Within returns the deadline for a wait that depends on no client.

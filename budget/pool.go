@@ -39,7 +39,7 @@ type Pool struct {
 type account struct {
 	owner   uint64
 	held    int64
-	waiting []*request // first the requests that already hold memory, then new requests in order of arrival
+	waiting []*request // first the requests that already hold memory, then new requests, the longest waiting first
 }
 
 // request asks for one step of a reservation.
@@ -49,6 +49,7 @@ type request struct {
 	need      int64         // the bytes that must be available before the pool grants this request, including the held bytes
 	oversized *Reservation  // the reservation, if this step makes it oversized
 	transfer  *transfer     // nil unless the request is reading from or writing to its client; see [Reservation.BeginTransfer]
+	since     time.Time     // when its client began to wait
 	granted   chan struct{} // closed when a waiting request gets its bytes
 }
 
@@ -185,6 +186,7 @@ func (p *Pool) take(owner uint64, r request, by *Deadline) bool {
 		p.mu.Unlock()
 		return false
 	}
+	r.since = time.Now().Add(-by.Waited)
 	waiter := p.enqueue(a, r)
 	p.serve()
 	p.scheduleReclaim()
@@ -271,13 +273,22 @@ func (p *Pool) enqueue(a *account, r request) *request {
 	if len(a.waiting) == 0 {
 		p.turns = append(p.turns, a)
 	}
-	at := len(a.waiting)
-	if r.held > 0 {
-		at = 0
-	}
 	r.granted = make(chan struct{})
-	a.waiting = slices.Insert(a.waiting, at, &r)
+	a.waiting = slices.Insert(a.waiting, a.placeOf(&r), &r)
 	return &r
+}
+
+// placeOf returns the index at which a request joins the waiting ones.
+func (a *account) placeOf(r *request) int {
+	if r.held > 0 {
+		return 0
+	}
+	for at, other := range slices.Backward(a.waiting) {
+		if other.held > 0 || !other.since.After(r.since) {
+			return at + 1
+		}
+	}
+	return 0
 }
 
 func (p *Pool) dequeue(a *account, at int) {

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/spoolraft/spoolraft/budget"
@@ -19,11 +20,25 @@ const (
 	noticeTime = time.Millisecond
 )
 
+// headerWaited says for how many milliseconds a client has tried its call. Without it, a refused call would lose its place.
+const headerWaited = "Spoolraft-Waited-Ms"
+
 // newAdmission returns the deadline of a request that arrives at the given time.
 func (c *request) newAdmission(arrival time.Time) *budget.Admission {
 	return &budget.Admission{Deadline: budget.Deadline{
 		At: arrival.Add(c.s.admissionTimeout), Left: c.r.Context().Done(), LeftFrom: arrival.Add(halfCloseTime),
+		Waited: c.waitedBefore(),
 	}}
+}
+
+// waitedBefore returns the value of headerWaited. That is only a hint, so a value that is no number counts as 0.
+func (c *request) waitedBefore() time.Duration {
+	values := c.r.Header[headerWaited]
+	if len(values) == 0 {
+		return 0
+	}
+	ms, _ := strconv.ParseUint(values[0], 10, 32)
+	return time.Duration(ms) * time.Millisecond
 }
 
 // excuseSince moves the deadline by the time for which the node has waited for the client, so that a slow upload can be admitted.

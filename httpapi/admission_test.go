@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -165,6 +167,40 @@ func TestASlowUploadCanStillWaitForAdmission(t *testing.T) {
 			t.Errorf("the upload got %d", got)
 		}
 	})
+}
+
+// TestARefusedCallKeepsItsPlace has a backlog of more than the deadline, so that many attempts are refused.
+func TestARefusedCallKeepsItsPlace(t *testing.T) {
+	const clients, calls, atOnce, commitTime, retryPause = 32, 10, 4, time.Second, time.Second
+	const backlog = clients / atOnce * commitTime
+	for name, load := range overloads {
+		synctest.Test(t, func(t *testing.T) {
+			s, _ := newPausingServer(t, overloadedMemory, commitTime)
+			call := func(random *rand.Rand) time.Duration {
+				for begun := time.Now(); ; time.Sleep(retryPause + time.Duration(random.Int64N(int64(retryPause)))) {
+					r := newRequest("POST", load.path, load.body, nil)
+					r.Header.Set(headerWaited, strconv.FormatInt(time.Since(begun).Milliseconds(), 10))
+					w := httptest.NewRecorder()
+					s.ServeHTTP(w, r)
+					if w.Code != http.StatusServiceUnavailable {
+						return time.Since(begun)
+					}
+				}
+			}
+			var running sync.WaitGroup
+			for seed := range uint64(clients) {
+				running.Go(func() {
+					random := rand.New(rand.NewPCG(seed, 0))
+					for range calls {
+						if took := call(random); took > 2*backlog {
+							t.Errorf("%s: a call took %v behind a backlog of %v", name, took, backlog)
+						}
+					}
+				})
+			}
+			running.Wait()
+		})
+	}
 }
 
 func TestSettlementsPassWaitingSends(t *testing.T) {

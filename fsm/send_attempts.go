@@ -5,9 +5,11 @@ import "github.com/spoolraft/spoolraft/fsm/internal/tree"
 // Limits of [Command.Attempt], which numbers a client library's attempts at one send, starting from 1.
 const (
 	MaxAttempt = 16
-	// AttemptWindowSeconds is the longest time for which a queue remembers the key of a send that has an
-	// attempt number.
+	// AttemptWindowSeconds is how long a queue remembers the key of a send that has an attempt number.
 	AttemptWindowSeconds = 300
+	// MaxWindowlessAttempts is the number of such keys from which a queue keeps only those within its deduplication window.
+	// A bulk import into a queue without a window therefore needs no memory for each message.
+	MaxWindowlessAttempts = 100_000
 )
 
 // attemptSet is a bit set of the attempts at a send that were applied under one deduplication key. A
@@ -24,8 +26,8 @@ func (c *Command) attempt() attemptSet { return 1 << (c.Attempt - 1) }
 func (c *Command) isAttempt() bool { return c.Op == OpSend && c.Keyed && c.Attempt > 0 }
 
 // invocations holds a queue's deduplication keys that came from sends with an attempt number (see
-// [Command.Attempt]). These keys are stored apart from the queue's other keys, because their window can be
-// shorter.
+// [Command.Attempt]). These keys are stored apart from the queue's other keys, because they have their own
+// window.
 type invocations struct {
 	claims dedupClaims
 	// seen holds the set of attempt numbers that were applied under each deduplication key. It is indexed by
@@ -81,7 +83,23 @@ func (v *invocations) pop() {
 	v.seen.Delete(message)
 }
 
-func (q *queue) attemptWindowMs() int64 { return min(q.windowMs(), AttemptWindowSeconds*1000) }
+func (q *queue) attemptWindowMs() int64 {
+	if q.rules < WindowlessAttempts {
+		return min(q.windowMs(), AttemptWindowSeconds*1000)
+	}
+	return AttemptWindowSeconds * 1000
+}
+
+// rememberAttempt records the key of a send that is about to be stored. In a queue with many such keys, it replaces
+// the oldest one unless that is within the deduplication window.
+func (q *queue) rememberAttempt(c *Command, nowMs int64) {
+	keys := &q.invocations.claims
+	isFull := q.rules >= WindowlessAttempts && keys.len() >= MaxWindowlessAttempts
+	if isFull && nowMs >= keys.oldestMs+q.windowMs() {
+		q.invocations.pop()
+	}
+	q.invocations.add(dedupClaim{key: c.Key, message: q.nextMessage, atMs: nowMs}, c.attempt())
+}
 
 // invoked looks up the deduplication key of c, which is a send that carries the client's attempt number
 // (see [Command.Attempt]). It returns the number of the first message that was stored under that key, or 0
@@ -122,8 +140,8 @@ func (m *Machine) sendAttempt(sp *spool, c *Command) Result {
 	if _, r := m.accept(sp, &unkeyed, freed{}); r.Code != CodeOK {
 		return r
 	}
-	if first == 0 && q.windowMs() > 0 && m.keyFits(sp) {
-		q.invocations.add(dedupClaim{key: c.Key, message: q.nextMessage, atMs: m.nowMs}, c.attempt())
+	if first == 0 && q.attemptWindowMs() > 0 && m.keyFits(sp) {
+		q.rememberAttempt(c, m.nowMs)
 	}
 	r := m.enqueue(q, &unkeyed)
 	r.Collision = first != 0

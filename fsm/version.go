@@ -208,6 +208,10 @@ const (
 
 	// Calls adds [Command.Call].
 	Calls Version = 34
+
+	// WindowlessAttempts keeps the key of a send with a [Command.Attempt] for [AttemptWindowSeconds], whatever the
+	// deduplication window is.
+	WindowlessAttempts Version = 34
 )
 
 // laterOps maps each command after [BaseVersion] to the version that introduced it.

@@ -18,7 +18,7 @@ func (m *Model) attempt(c *fsm.Command) fsm.Result {
 	unkeyed.Keyed = false
 	i := slices.IndexFunc(q.claims, func(k claim) bool { return k.key == c.Key && len(k.attempts) > 0 })
 	if i < 0 {
-		remember := q.settings.DedupWindowSeconds > 0 && m.full(c, nil).Code == fsm.CodeOK
+		remember := (m.rules >= 34 || q.settings.DedupWindowSeconds > 0) && m.full(c, nil).Code == fsm.CodeOK
 		r := m.send(&unkeyed)
 		if r.Code == fsm.CodeOK && remember {
 			q.claims = append(q.claims, claim{key: c.Key, message: r.ID.Message, atMs: m.nowMs, attempts: []uint8{c.Attempt}})
@@ -41,10 +41,15 @@ func (m *Model) attempt(c *fsm.Command) fsm.Result {
 }
 
 // forgetsAtMs returns the time at which the queue forgets a deduplication key. A key that was sent with an
-// attempt number is remembered for at most five minutes.
-func (q *queue) forgetsAtMs(c claim) int64 {
+// attempt number is remembered for five minutes, and before version 34 for at most the window. The model never has
+// [fsm.MaxWindowlessAttempts] keys.
+func (m *Model) forgetsAtMs(q *queue, c claim) int64 {
 	seconds := int64(q.settings.DedupWindowSeconds)
-	if len(c.attempts) > 0 {
+	switch {
+	case len(c.attempts) == 0:
+	case m.rules >= 34:
+		seconds = 300
+	default:
 		seconds = min(seconds, 300)
 	}
 	return c.atMs + seconds*1000

@@ -186,13 +186,16 @@ func TestAPartlyCommittedBatchIsCompletedByItsRetry(t *testing.T) {
 	call.stored("the batch", 10)
 }
 
-func TestASendIsStoredIfItsInvocationCannotBeRemembered(t *testing.T) {
-	s, _ := connect(t).inNewSpool(`{"maxDedupKeys": 1}`)
+func TestARetryIsRecognizedWithoutAWindow(t *testing.T) {
+	s, _ := connect(t).inNewSpool("{}")
 	s.node.v1(t, "PUT", "/v1/spools/"+s.spool+"/queues/no-window", "")
 	noWindow := (&queue{session: s, name: "no-window"}).invoke("")
 	noWindow.try(s.node, numbers(1, 2)...)
-	noWindow.stored("without a deduplication window", 2)
+	noWindow.stored("without a deduplication window", 1)
+}
 
+func TestASendIsStoredIfItsInvocationCannotBeRemembered(t *testing.T) {
+	s, _ := connect(t).inNewSpool(`{"maxDedupKeys": 1}`)
 	s.standard().send("uses up the quota")
 	full := s.standard().invoke("")
 	full.try(s.node, numbers(1, 2)...)

@@ -32,7 +32,10 @@ export class Problem extends Error {
   /** unknown tells whether a change may have happened all the same. */
   constructor(status, body, unknown = status === 0 || status >= 500 && status !== 503 && status !== 507) {
     super(body.message ?? `The server responded with status ${status}.`);
-    Object.assign(this, { status, kind: body.kind, details: body.details ?? {}, unknown });
+    this.status = status;
+    this.kind = body.kind;
+    this.details = body.details ?? {};
+    this.unknown = unknown;
   }
 }
 
@@ -62,7 +65,12 @@ async function problemOf(answer) {
 
 const patience = 15_000; // ms, more than a node takes for an answer at worst
 
-/** Makes one call. The answer is a Response of a success, else a Problem is thrown. */
+/**
+ * Makes one call. The answer is a Response of a success, else a Problem is thrown.
+ * @param {string} method
+ * @param {string} path
+ * @param {{ query?: object, headers?: object, body?: BodyInit, signal?: AbortSignal, limit?: number }} [options]
+ */
 export async function call(method, path, { query = {}, headers = {}, body, signal, limit = patience } = {}) {
   const target = new URL(`..${path}`, location.href); // beside the console, wherever a proxy has put both
   for (const [name, values] of Object.entries(query)) for (const value of [values].flat()) if (value) target.searchParams.append(name, value);

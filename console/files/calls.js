@@ -1,3 +1,4 @@
+// @ts-check
 // Sends and publishes that are stored once, however often they are attempted. docs/reference/http-calls.md has the rules.
 
 import { call, Problem, randomId } from './api.js';
@@ -11,9 +12,14 @@ export class Sending {
   uncertain = false;
   #path;
   #request;
-  #name; // the header that names the call; null if the cluster issues no tickets
+  /** @type {string | null} The header that names the call. It is null if the cluster issues no tickets. */
+  #name = null;
   #forgotten = false;
 
+  /**
+   * @param {string} path
+   * @param {{ headers: Record<string, unknown>, body: BodyInit }} request
+   */
   constructor(path, request) {
     this.#path = path;
     this.#request = request;
@@ -22,20 +28,24 @@ export class Sending {
   /** Whether a further attempt could neither store a second copy nor be refused for its age. */
   get repeatable() { return !this.uncertain || this.#name !== null && !this.#forgotten; }
 
-  /** Attempts the call for a while, and resolves to its response. After an error, it may run again if it is repeatable. */
+  /**
+   * Attempts the call for a while, and resolves to its response. After an error, it may run again if it is repeatable.
+   * @param {AbortSignal} signal
+   */
   async run(signal) {
     const end = performance.now() + patience;
     for (const pause of [...pauses, Infinity]) {
       try {
         return await this.#attempt(signal);
       } catch (error) {
-        const mayPass = error.unknown || error.status === 503 || error.kind === 'call_forgotten';
+        const mayPass = error instanceof Problem && (error.unknown || error.status === 503 || error.kind === 'call_forgotten');
         if (!mayPass || !this.repeatable || performance.now() + pause > end) throw error;
       }
       await new Promise(resolve => setTimeout(resolve, pause));
     }
   }
 
+  /** @param {AbortSignal} signal */
   async #attempt(signal) {
     if (!this.repeatable) throw new Problem(0, { message: 'The cluster cannot tell whether it has stored the message.' });
     if (!this.uncertain) this.#name = await newName(signal);
@@ -43,13 +53,15 @@ export class Sending {
     try {
       return await call('POST', this.#path, { ...this.#request, headers, query: { repeatable: this.uncertain }, signal });
     } catch (error) {
+      if (!(error instanceof Problem)) throw error;
       this.#forgotten = this.uncertain && error.kind === 'call_forgotten';
-      this.uncertain ||= error.unknown === true;
+      this.uncertain ||= error.unknown;
       throw error;
     }
   }
 }
 
+/** @param {AbortSignal} signal */
 async function newName(signal) {
   const ticket = (await call('GET', '/v1/features', { signal })).headers.get('Spoolraft-Ticket');
   return ticket && `ticket=${ticket}; id=${randomId()}`;

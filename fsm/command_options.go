@@ -41,6 +41,7 @@ const (
 	optIncludeLater
 	optAddress
 	optCall // Call, CallItem
+	optByReason
 
 	allOptions = 1<<iota - 1
 )
@@ -86,6 +87,7 @@ var optionTable = [...]struct {
 	{option: optIncludeLater, since: EndedDelays},
 	{option: optAddress, since: AbandonedLeases},
 	{option: optCall, since: Calls},
+	{option: optByReason, since: ReasonJobs},
 }
 
 // needs returns the highest log version of the options, or 0 if there are none.
@@ -159,7 +161,8 @@ func (c *Command) options() optionSet {
 	case OpOpenJob:
 		return optRestartRetention.when(c.RestartRetention) | optRedrive.when(c.JobOrder != nil && (c.ToOrigin || c.PerSecond > 0)) |
 			optChanges.when(c.JobOrder != nil && c.AsOf.Changes > 0) | optTenant.when(c.JobOrder != nil && c.Tenant != "") |
-			optRange.when(c.JobOrder != nil && c.Range != IDRange{}) | optIncludeLater.when(c.JobOrder != nil && c.IncludeLater)
+			optRange.when(c.JobOrder != nil && c.Range != IDRange{}) | optIncludeLater.when(c.JobOrder != nil && c.IncludeLater) |
+			optByReason.when(c.JobOrder != nil && c.ByReason.isSet())
 	}
 	return 0
 }

@@ -13,6 +13,8 @@ const (
 	// maxLooks limits how many messages one OpWork examines. It is higher than the limit on the messages that
 	// an OpWork changes, because examining a message is cheaper than changing it.
 	maxLooks = 20_000
+	// reasonLooks is how many looks it counts as to examine a message's reason.
+	reasonLooks = 4
 )
 
 // Action is what a job does to each of its messages. The numeric values are part of the log format.
@@ -72,6 +74,9 @@ type Job struct {
 	AsOf   Point
 	Status JobStatus
 
+	// ByReason leaves out the messages with other reasons, and those that have changed since AsOf.
+	ByReason ReasonFilter `json:",omitzero"`
+
 	OpenedAtMs int64
 	EndedAtMs  int64  // 0 while the job is running
 	Expected   uint64 // how many messages the client that opened the job expected it to handle
@@ -87,12 +92,15 @@ type Job struct {
 	// a backoff, and counts the others as Skipped.
 	IncludeLater bool `json:",omitempty"`
 	// Skipped counts the messages that a move left in place, because their origin queue was unavailable or an
-	// earlier message of their group was not moved. In a redrive (see ToOrigin), it also counts the leased
-	// messages.
+	// earlier message of their group was not moved. In a redrive (see ToOrigin) or a move by reason, it also
+	// counts the leased messages.
 	Skipped uint64 `json:",omitempty"`
 	// Blocked counts those of the Skipped messages that had an available target queue, but were leased or
 	// behind an earlier message of their group. It stays 0 before log version [FirstOrigins].
 	Blocked uint64 `json:",omitempty"`
+	// Leased counts those of the Blocked messages that were leased. Blocker is the number of the message that held back the
+	// first of the others. Both stay 0 before log version [ReasonJobs].
+	Leased, Blocker uint64 `json:",omitempty"`
 	// Credit is the content of the token bucket that enforces PerSecond, in thousandths of a message.
 	// CreditAtMs is the time at which the bucket had that content, which is that of the job's last turn. Credit,
 	// CreditAtMs and Through are zero in an [Answer].
@@ -105,7 +113,7 @@ func (j *Job) valid() bool {
 	switch {
 	case !ValidName(j.ID), j.State == StatePending, j.State > StateFailed, (j.Action == ActionMove) != (j.To != "" || j.ToOrigin),
 		j.PerSecond > MaxJobPerSecond, j.PerSecond > 0 && j.Action != ActionMove, j.RestartRetention && j.Action != ActionRecover,
-		j.Tenant != "" && !ValidTenant(j.Tenant), !j.Range.valid(), j.IncludeLater && !j.endsDelays():
+		j.Tenant != "" && !ValidTenant(j.Tenant), !j.Range.valid(), j.IncludeLater && !j.endsDelays(), !j.ByReason.Valid():
 		return false
 	case j.ToOrigin:
 		return j.To == ""
@@ -139,6 +147,9 @@ func (j *Job) digest() uint64 {
 	}
 	if j.IncludeLater {
 		h = h.flag(j.IncludeLater)
+	}
+	if j.ByReason.isSet() || j.Leased > 0 || j.Blocker > 0 {
+		h = h.text(j.ByReason.Text).flag(j.ByReason.Partial).word(j.Leased).word(j.Blocker)
 	}
 	return uint64(h)
 }
@@ -223,7 +234,8 @@ func (m *Machine) openJob(sp *spool, c *Command) Result {
 	}
 	if i := q.jobs.find(c.Name); i >= 0 {
 		if was := &q.jobs.all[i]; was.Action != c.Action || was.State != c.State || was.To != c.To || was.Tenant != c.Tenant ||
-			was.PerSecond != c.PerSecond || was.RestartRetention != c.RestartRetention || was.Range != c.Range || was.IncludeLater != c.IncludeLater {
+			was.PerSecond != c.PerSecond || was.RestartRetention != c.RestartRetention || was.Range != c.Range || was.IncludeLater != c.IncludeLater ||
+			was.ByReason != c.ByReason {
 			return Result{Code: CodeJobExists}
 		}
 		return Result{Code: CodeDuplicate}
@@ -275,7 +287,7 @@ func (m *Machine) openJob(sp *spool, c *Command) Result {
 func (c *Command) job() Job {
 	return Job{
 		ID: c.Name, Action: c.Action, State: c.State, To: c.To, Tenant: c.Tenant, Range: c.Range, AsOf: c.AsOf, Expected: c.Expected,
-		ToOrigin: c.ToOrigin, PerSecond: c.PerSecond, RestartRetention: c.RestartRetention, IncludeLater: c.IncludeLater,
+		ToOrigin: c.ToOrigin, PerSecond: c.PerSecond, RestartRetention: c.RestartRetention, IncludeLater: c.IncludeLater, ByReason: c.ByReason,
 	}
 }
 
@@ -304,16 +316,19 @@ func (q *queue) pick(j *Job, n int, nowMs int64) (numbers []uint64, more bool) {
 	if j.Tenant != "" && !known {
 		return nil, false
 	}
-	looks := 0
+	looks, limit := 0, maxLooks
+	if j.ByReason.isSet() {
+		limit /= reasonLooks
+	}
+	// Some moves of all states also pick leased messages, so that they can count them as skipped.
+	picksLeased := j.State == AnyState && (j.ToOrigin && q.rules >= LeasedSkips || j.ByReason.isSet())
 	q.messages.ascend(j.Through+1, func(number uint64, x message) bool {
 		if number > j.AsOf.Last.Message {
 			return false
 		}
 		x, stored := q.current(number, x, nowMs)
-		// A redrive that selects all states also picks leased messages, so that it can count them as skipped.
-		mine := stored && (!known || x.tenant == tenant) &&
-			(j.takes(x) || j.ToOrigin && j.State == AnyState && q.rules >= LeasedSkips)
-		if more = looks == maxLooks || mine && len(numbers) == n; more {
+		mine := stored && (!known || x.tenant == tenant) && (j.takes(x) || picksLeased) && q.hasReasonOf(j, number, x)
+		if more = looks == limit || mine && len(numbers) == n; more {
 			return false
 		}
 		looks++

@@ -76,13 +76,17 @@ func TestMovesAreLikeTheModel(t *testing.T) {
 			do(1, fsm.Command{Op: fsm.OpSend, Queue: from}, fsm.Command{Op: fsm.OpReceiveMany, Queue: from, Count: oneOf[uint32](t, "received", 1, 2, 9)})
 			for _, x := range r.model.Read(fsm.Query{Kind: fsm.QueryMessages, Spool: fsm.DefaultSpool, Queue: from, State: fsm.StatePending, Limit: 10}).Messages {
 				lease := fsm.Token{Sort: fsm.Lease, Queue: x.ID.Queue, Message: x.ID.Message, Moves: x.Moves}
-				do(1, fsm.Command{Op: oneOf(t, "settled", fsm.OpFail, fsm.OpNack, fsm.OpRelease, fsm.OpRenew), Token: lease})
+				settle := fsm.Command{Op: oneOf(t, "settled", fsm.OpFail, fsm.OpNack, fsm.OpRelease, fsm.OpRenew), Token: lease}
+				if takesReason := settle.Op == fsm.OpFail || settle.Op == fsm.OpNack; takesReason && r.model.Rules() >= fsm.DeliveryOptions {
+					settle.Reason = oneOf(t, "reason", "", "timeout", "no route")
+				}
+				do(1, settle)
 			}
 			if oneOf(t, "dead-letter", true, false) {
 				do(0, fsm.Command{Op: fsm.OpUpdateQueue, Queue: from, Patch: fsm.Patch{Set: fsm.FieldDeadLetterQueue, To: fsm.Settings{DeadLetterQueue: to}}},
 					fsm.Command{Op: fsm.OpDeadLetter, Queue: from, Count: 9})
 			}
-			move := &fsm.JobOrder{Action: fsm.ActionMove, State: oneOf(t, "state", fsm.AnyState, fsm.StateFailed), To: to}
+			move := &fsm.JobOrder{Action: fsm.ActionMove, State: oneOf(t, "state", fsm.AnyState, fsm.StateFailed), To: to, ByReason: reasonFilter(t)}
 			do(oneOf[int64](t, "pause", 0, 5_000), fsm.Command{Op: fsm.OpOpenJob, Queue: from, Name: strconv.Itoa(round), JobOrder: move}, fsm.Command{Op: fsm.OpWork, Queue: from, Count: 9})
 			r.image(t)
 			r.restart(t)

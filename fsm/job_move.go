@@ -43,21 +43,23 @@ func (q *queue) moveTo(to *queue, number uint64, x message, nowMs int64, deadLet
 // That happens if the job's rate limit is reached, or if the command has used up *work, its budget for
 // removing expired messages from the front of ordered groups.
 func (m *Machine) moveOrSkip(sp *spool, q *queue, j *Job, number uint64, x message, work *int) bool {
-	blocked := false
+	head := number
 	if x.group != nil {
-		head, ok := q.liveHead(x.group, m.nowMs, work)
+		var ok bool
+		head, ok = q.liveHead(x.group, m.nowMs, work)
 		if !ok {
 			return false
 		}
-		blocked = head != number
 	}
 	name := j.To
 	if origin := q.origin(number); j.ToOrigin && origin != nil {
 		name = origin.Queue
 	}
-	if hasTarget := name != q.name && m.acceptsMoves(sp.name, name); blocked || x.state == StatePending || !hasTarget {
-		if j.Skipped++; hasTarget && m.rules >= FirstOrigins {
-			j.Blocked++
+	hasTarget, isLeased := name != q.name && m.acceptsMoves(sp.name, name), x.state == StatePending
+	if head != number || isLeased || !hasTarget {
+		j.Skipped++
+		if hasTarget {
+			j.countBlocked(m.rules, isLeased, head)
 		}
 		return true
 	}
@@ -72,6 +74,20 @@ func (m *Machine) moveOrSkip(sp *spool, q *queue, j *Job, number uint64, x messa
 	m.done(sp, to)
 	j.Done++
 	return true
+}
+
+// countBlocked records why a message stays although its target is available. head is the first message of its group.
+func (j *Job) countBlocked(rules Version, isLeased bool, head uint64) {
+	if rules >= FirstOrigins {
+		j.Blocked++
+	}
+	switch {
+	case rules < ReasonJobs:
+	case isLeased:
+		j.Leased++
+	case j.Blocker == 0:
+		j.Blocker = head
+	}
 }
 
 func (m *Machine) acceptsMoves(spool, name string) bool {

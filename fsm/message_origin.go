@@ -97,9 +97,11 @@ func (q *queue) origin(number uint64) *Origin {
 	failedAtMs := int64(r[1])
 	return &Origin{
 		Queue: text.queue, Reason: text.reason, FailedAtMs: failedAtMs, ID: MessageID{r[2], r[3]}, CreatedAtMs: timeSince(failedAtMs, r[4]),
-		FirstReceivedAtMs: timeSince(failedAtMs, r[5]), Receives: uint32(r[6]), Retries: uint32(r[7] >> 9), Failure: Failure(r[7] >> 1), DeadLettered: r[7]&1 != 0,
+		FirstReceivedAtMs: timeSince(failedAtMs, r[5]), Receives: uint32(r[6]), Retries: uint32(r[7] >> 9), Failure: originFailure(&r), DeadLettered: r[7]&1 != 0,
 	}
 }
+
+func originFailure(row *[8]uint64) Failure { return Failure(row[7] >> 1) }
 
 func (q *queue) addOrigin(number uint64, o *Origin) {
 	if o == nil {

@@ -150,7 +150,7 @@ const (
 	QueryQueue    QueryKind = 1 // Queue -> Queues[0] without Stats
 	QueryQueues   QueryKind = 2 // Names, Match, Limit, After -> Queues, More
 	QueryStats    QueryKind = 3 // Names, Match, Limit, After -> QueueCount, Sum, Queues, More
-	QueryMessages QueryKind = 4 // Queue, State, Tenant, Group, Limit, AfterMessage -> Messages, More
+	QueryMessages QueryKind = 4 // Queue, State, Tenant, Group, ByReason, Limit, AfterMessage -> Messages, More
 	QueryInspect  QueryKind = 5 // Token (a [Handle], which names a message without leasing it) -> Messages[0], Payload
 
 	// Queries on documents take no Spool. A document is a stored configuration, such as that of a channel.
@@ -188,7 +188,10 @@ const (
 	// QueryPayloads is like QueryMessages for the messages whose payloads contain Text. It may stop before it has found any.
 	QueryPayloads QueryKind = 20 // Queue, Text, State, Tenant, Group, Limit, AfterMessage -> Messages, More, Search
 
-	lastQuery = QueryPayloads
+	// QueryReasons ranks the failure reasons among the first messages. With ByReason, it counts all matches instead.
+	QueryReasons QueryKind = 21 // Queue, State, Tenant, ByReason, Limit -> Reasons, More
+
+	lastQuery = QueryReasons
 )
 
 // Query asks for a part of the state.
@@ -228,6 +231,8 @@ type Query struct {
 
 	Text string `json:",omitempty"`
 
+	ByReason ReasonFilter `json:",omitzero"`
+
 	Permit Permit `json:",omitzero"` // see [Permits]
 
 	// Abandoned reports whether the caller has stopped waiting. If it returns true, the query ends early with
@@ -247,6 +252,9 @@ func (q *Query) fills(items, bytes int) bool {
 func (q *Query) Needs() Version {
 	if q.Kind > lastQuery {
 		return LastVersion + 1
+	}
+	if q.Kind == QueryReasons {
+		return ReasonJobs
 	}
 	return 0
 }
@@ -285,6 +293,7 @@ type Answer struct {
 
 	Diagnosis *Diagnosis    `json:",omitempty"`
 	Search    PayloadSearch `json:",omitzero"`
+	Reasons   Reasons       `json:",omitzero"`
 
 	placed *Placed // the payload's location, if it is not loaded
 }

@@ -42,6 +42,7 @@ func listings(page fsm.Query) []fsm.Query {
 	}
 	for _, queue := range append([]string{"missing"}, queueNames...) {
 		queries = append(queries, fsm.Query{Kind: fsm.QueryMessages, Spool: fsm.DefaultSpool, Queue: queue, Limit: 1000})
+		queries = append(queries, reasonQueries(queue)...)
 	}
 	return slices.Concat(queries, documentListings(), topicListings(), tenantListings())
 }

@@ -45,7 +45,7 @@ func (m *Machine) searchPayloads(nowMs int64, query *Query, a *Answer) {
 		passed++
 		a.Search.Last = number
 		isOfTenant := !known || x.tenant == tenant
-		if !isOfTenant || query.State != AnyState && q.describe(number, x, nowMs).State != query.State {
+		if !isOfTenant || query.State != AnyState && x.stateAt(nowMs) != query.State {
 			return true
 		}
 		readBytes += int(x.payload.size())

@@ -47,6 +47,8 @@ func (m *Machine) Read(nowMs int64, q Query) Answer {
 			m.readMessages(nowMs, &q, &a)
 		case QueryPayloads:
 			m.searchPayloads(nowMs, &q, &a)
+		case QueryReasons:
+			m.readReasons(nowMs, &q, &a)
 		case QueryInspect:
 			m.inspect(nowMs, &q, &a)
 		case QueryTenants:
@@ -238,24 +240,37 @@ func (m *Machine) readMessages(nowMs int64, q *Query, a *Answer) {
 		return
 	}
 	a.QueueNumber = found.number
-	tenant, known := found.tenants.ids.Get(q.Tenant)
-	if q.AfterMessage == math.MaxUint64 || q.Tenant != "" && !known {
-		return
-	}
-	found.ascendListed(q, func(number uint64, x message) bool {
-		if known && x.tenant != tenant {
-			return number%1024 != 0 || !q.abandoned()
-		}
-		info := found.describe(number, x, nowMs)
-		if q.State != AnyState && info.State != q.State {
-			return true
-		}
+	found.ascendSelected(q, nowMs, func(number uint64, x message) bool {
 		if a.More = len(a.Messages) == q.Limit; a.More {
 			return false
 		}
-		a.Messages = append(a.Messages, info)
+		a.Messages = append(a.Messages, found.describe(number, x, nowMs))
 		return true
 	})
+}
+
+// ascendSelected yields the messages that pass all of the query's filters.
+func (q *queue) ascendSelected(query *Query, nowMs int64, yield func(uint64, message) bool) {
+	tenant, known := q.tenants.ids.Get(query.Tenant)
+	if query.AfterMessage == math.MaxUint64 || query.Tenant != "" && !known {
+		return
+	}
+	q.ascendListed(query, func(number uint64, x message) bool {
+		if number%1024 == 0 && query.abandoned() {
+			return false
+		}
+		selected := (!known || x.tenant == tenant) && (query.State == AnyState || x.stateAt(nowMs) == query.State) &&
+			(!query.ByReason.isSet() || query.ByReason.Selects(q.whyFailed(number, x)))
+		return !selected || yield(number, x)
+	})
+}
+
+// stateAt returns the state that a reader sees.
+func (x message) stateAt(nowMs int64) MessageState {
+	if x.state == StateVisible && x.dueMs > nowMs {
+		return StateDelayed
+	}
+	return x.state
 }
 
 // ascendListed yields the messages after the query's cursor, or those of its group. It may leave out the
@@ -303,7 +318,7 @@ func (m *Machine) inspect(nowMs int64, q *Query, a *Answer) {
 
 func (q *queue) describe(number uint64, x message, nowMs int64) MessageInfo {
 	info := MessageInfo{
-		ID: MessageID{q.number, number}, State: x.state, Retries: uint32(x.retries), Moves: x.moves,
+		ID: MessageID{q.number, number}, State: x.stateAt(nowMs), Retries: uint32(x.retries), Moves: x.moves,
 		CreatedAtMs: x.createdAtMs, ExpiresAtMs: unlessNever(q.expiresAtMs(x)), Origin: q.origin(number), Reason: q.reason(number),
 		Publication: q.publication(number, &x), Tenant: q.tenants.name(x.tenant), Priority: x.priority,
 	}
@@ -317,9 +332,6 @@ func (q *queue) describe(number uint64, x message, nowMs int64) MessageInfo {
 		info.FailedAtMs, info.Failure = x.dueMs, x.failure()
 	case x.state == StateVisible:
 		info.VisibleAtMs = x.dueMs
-		if x.dueMs > nowMs {
-			info.State = StateDelayed
-		}
 	}
 	return info
 }

@@ -101,7 +101,7 @@ func (m *Machine) checkPatch(sp *spool, p Patch, current Settings) Result {
 			return Result{Code: CodeTargetNotFound}
 		}
 	}
-	switch next := p.apply(current); {
+	switch next := p.AppliedTo(current); {
 	case next.DeadLetterQueue != "":
 	case next.DeadLetterExpired:
 		return Result{Code: CodeNoDeadLetterQueue}

@@ -65,7 +65,8 @@ func (p Patch) needs() (v Version) {
 	return v
 }
 
-func (p Patch) apply(s Settings) Settings {
+// AppliedTo returns the settings with the patch's values.
+func (p Patch) AppliedTo(s Settings) Settings {
 	if p.Set&FieldDeadLetterQueue != 0 && p.To.DeadLetterQueue == "" {
 		s.DeadLetterExpired = false
 	}
@@ -77,7 +78,7 @@ func (p Patch) apply(s Settings) Settings {
 
 // patched returns a queue's settings after a patch.
 func (m *Machine) patched(s Settings, p Patch) Settings {
-	next := p.apply(s)
+	next := p.AppliedTo(s)
 	gainsDeadLetterQueue := s.DeadLetterQueue == "" && next.DeadLetterQueue != ""
 	unmentioned := p.Set&FieldDeadLetterExpired == 0
 	if gainsDeadLetterQueue && unmentioned && m.rules >= ExpiredDeadLetters {

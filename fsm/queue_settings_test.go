@@ -47,7 +47,7 @@ func TestSettingTable(t *testing.T) {
 		}
 		patch := Patch{row.Field, s}
 		d := decoder{Reader: decode.From(appendPatch(nil, patch))}
-		if d.patch() != patch || d.End() != nil || patch.apply(Settings{}) != s || FullPatch(s).Set != baseFields|row.Field {
+		if d.patch() != patch || d.End() != nil || patch.AppliedTo(Settings{}) != s || FullPatch(s).Set != baseFields|row.Field {
 			t.Errorf("%s does not survive a patch", row.Name)
 		}
 		if rest, err := DecodeSettings(AppendSettings(nil, s, row.Since), &decoded, row.Since); decoded != s || len(rest) > 0 || err != nil {

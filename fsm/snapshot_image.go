@@ -80,7 +80,8 @@ func (i *Image) sweep(q *Query) {
 	switch {
 	case q.Kind == QueryTopic, q.Kind == QueryTopics:
 		return
-	case q.Kind == QueryQueue, q.Kind == QueryMessages, q.Kind == QueryTenants, q.Kind == QueryPayloads, q.Kind == QueryDiagnosis && q.Queue != "":
+	case q.Kind == QueryQueue, q.Kind == QueryMessages, q.Kind == QueryTenants, q.Kind == QueryPayloads, q.Kind == QueryReasons,
+		q.Kind == QueryDiagnosis && q.Queue != "":
 		names = []string{q.Queue}
 	case q.Kind == QueryQueues && len(names) > 0:
 	case q.Kind == QueryQueues, q.Kind == QueryStats, q.Kind == QuerySpool, q.Kind == QueryDiagnosis:

@@ -212,6 +212,9 @@ const (
 	// WindowlessAttempts keeps the key of a send with a [Command.Attempt] for [AttemptWindowSeconds], whatever the
 	// deduplication window is.
 	WindowlessAttempts Version = 34
+
+	// ReasonJobs adds [Job.ByReason], [Job.Leased] and [Job.Blocker].
+	ReasonJobs Version = 34
 )
 
 // laterOps maps each command after [BaseVersion] to the version that introduced it.
@@ -324,7 +327,7 @@ func (m *Machine) adoptRules(c *Command) Result {
 		m.defaults.RetentionSeconds = 0
 	}
 	m.rules = c.Rules
-	m.defaults = c.Patch.apply(m.defaults)
+	m.defaults = c.Patch.AppliedTo(m.defaults)
 	for _, q := range m.queues.Values() {
 		sp, _ := m.spools.Get(q.spool)
 		q = m.own(q)

@@ -79,6 +79,9 @@ func appendOptions(dst []byte, c *Command, set optionSet) []byte {
 	if set&optCall != 0 {
 		dst = binary.AppendUvarint(appendCall(dst, c.Call), uint64(c.CallItem))
 	}
+	if set&optByReason != 0 {
+		dst = appendBool(appendString(dst, c.ByReason.Text), c.ByReason.Partial)
+	}
 	return dst
 }
 
@@ -169,6 +172,9 @@ func (d *decoder) options(c *Command) {
 		item := d.Uvarint()
 		d.expect(item <= math.MaxUint16)
 		c.CallItem = uint16(item)
+	}
+	if set&optByReason != 0 && c.JobOrder != nil {
+		c.ByReason = ReasonFilter{d.String(MaxPayloadBytes), d.Bool()} // Rejecting a text that is too long is the state machine's job.
 	}
 	d.expect(set != 0 && set == c.options())
 }

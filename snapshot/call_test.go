@@ -21,6 +21,18 @@ func callMachine(t testing.TB) *fsm.Machine {
 	return f.m
 }
 
+// withReasonJob adds a move by reason that has skipped a leased message.
+func withReasonJob(t testing.TB, m *fsm.Machine) *fsm.Machine {
+	f := &feeder{t: t, m: m, index: m.AppliedIndex(), nowMs: m.NowMs()}
+	f.do(fsm.Command{Op: fsm.OpCreateQueue, Queue: "from"})
+	f.do(fsm.Command{Op: fsm.OpSend, Queue: "from"})
+	f.do(fsm.Command{Op: fsm.OpNack, Token: f.receive("from"), Reason: "timeout"})
+	f.receive("from")
+	f.do(fsm.Command{Op: fsm.OpOpenJob, Queue: "from", Name: "j", JobOrder: &fsm.JobOrder{Action: fsm.ActionMove, To: "q", ByReason: fsm.ReasonFilter{Text: "time", Partial: true}}})
+	f.do(fsm.Command{Op: fsm.OpWork, Queue: "from", Count: 1})
+	return f.m
+}
+
 func TestImpossibleCallsAreRejected(t *testing.T) {
 	runs := []fsm.CallRun{{Items: 1}}
 	other := fsm.Fingerprint{1}

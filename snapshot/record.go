@@ -175,6 +175,11 @@ func appendQueue(dst []byte, q fsm.QueueRecord, version uint32) []byte {
 		dst = appendString(appendTrailRows(dst, q.LostCopies), q.Watch.Group)
 		dst = appendUvarints(dst, q.Watch.Message, uint64(q.Watch.FirstDueMs), uint64(q.UngroupedGrantMs))
 	}
+	if version >= 9 {
+		for _, j := range q.Jobs {
+			dst = appendUvarints(appendBool(appendString(dst, j.ByReason.Text), j.ByReason.Partial), j.Leased, j.Blocker)
+		}
+	}
 	return dst
 }
 
@@ -446,6 +451,13 @@ func (d *decoder) queue() fsm.QueueRecord {
 		q.LostCopies = d.trailRows()
 		q.Watch = fsm.Watch{Group: d.String(fsm.MaxGroupBytes), Message: d.Uvarint(), FirstDueMs: d.Int63()}
 		q.UngroupedGrantMs = d.Int63()
+	}
+	if d.version >= 9 {
+		for i := range q.Jobs {
+			j := &q.Jobs[i]
+			j.ByReason = fsm.ReasonFilter{Text: d.String(fsm.MaxReasonFilterBytes), Partial: d.Bool()}
+			j.Leased, j.Blocker = d.Uvarint(), d.Uvarint()
+		}
 	}
 	return q
 }

@@ -242,7 +242,7 @@ func TestGolden(t *testing.T) {
 		"v6.snapshot": func(t testing.TB) *fsm.Machine { return scheduledMachine(t, fsm.FairShares) },
 		"v7.snapshot": func(t testing.TB) *fsm.Machine { return withTrails(t, scheduledMachine(t, fsm.SpareSlots)) },
 		"v8.snapshot": probationMachine,
-		"v9.snapshot": callMachine,
+		"v9.snapshot": func(t testing.TB) *fsm.Machine { return withReasonJob(t, callMachine(t)) },
 	} {
 		t.Run(file, func(t *testing.T) { checkGolden(t, filepath.Join("testdata", file), make(t)) })
 	}

@@ -2,6 +2,8 @@ package model
 
 import (
 	"slices"
+	"strings"
+	"unicode/utf8"
 
 	"github.com/spoolraft/spoolraft/fsm"
 )
@@ -12,6 +14,9 @@ import (
 func wellFormedJob(c *fsm.Command) bool {
 	some := c.State == fsm.AnyState || c.State == fsm.StateDelayed || c.State == fsm.StateVisible || c.State == fsm.StateFailed
 	if c.Action != fsm.ActionMove && (c.ToOrigin || c.PerSecond > 0) || c.Action != fsm.ActionRecover && c.RestartRetention {
+		return false
+	}
+	if f := c.ByReason; f != (fsm.ReasonFilter{}) && (strings.TrimSpace(f.Text) == "" || len(f.Text) > 1024 || !utf8.ValidString(f.Text)) {
 		return false
 	}
 	if c.Tenant != "" && !tenantName.MatchString(c.Tenant) {
@@ -62,7 +67,7 @@ func (m *Model) openJob(c *fsm.Command) fsm.Result {
 	if was := q.job(c.Name); was != nil {
 		if was.To != c.To || was.Tenant != c.Tenant || was.Action != c.Action || was.State != c.State ||
 			was.ToOrigin != c.ToOrigin || was.PerSecond != c.PerSecond || was.RestartRetention != c.RestartRetention || was.Range != c.Range ||
-			was.IncludeLater != c.IncludeLater {
+			was.IncludeLater != c.IncludeLater || was.ByReason != c.ByReason {
 			return refuse(fsm.CodeJobExists)
 		}
 		return refuse(fsm.CodeDuplicate)
@@ -70,6 +75,7 @@ func (m *Model) openJob(c *fsm.Command) fsm.Result {
 	j := fsm.Job{
 		ID: c.Name, Action: c.Action, State: c.State, To: c.To, Status: fsm.JobRunning, AsOf: m.point(q), OpenedAtMs: m.nowMs, Expected: c.Expected,
 		Tenant: c.Tenant, Range: c.Range, ToOrigin: c.ToOrigin, PerSecond: c.PerSecond, RestartRetention: c.RestartRetention, IncludeLater: c.IncludeLater,
+		ByReason: c.ByReason,
 	}
 	switch asked := c.AsOf; {
 	case asked == fsm.Point{}:
@@ -236,6 +242,11 @@ func (m *Model) handle(j *fsm.Job, q, to *queue, msg *message) bool {
 		if j.Skipped++; to != nil && m.rules >= 28 {
 			j.Blocked++
 		}
+		if to != nil && m.rules >= 34 && msg.state == fsm.StatePending {
+			j.Leased++
+		} else if to != nil && m.rules >= 34 && j.Blocker == 0 {
+			j.Blocker = q.messages[slices.IndexFunc(q.messages, func(other *message) bool { return other.group == msg.group })].number
+		}
 		return true
 	case j.PerSecond > 0 && j.Credit < 1000:
 		return false
@@ -264,6 +275,15 @@ func (m *Model) originOf(q *queue, msg *message) *queue {
 func (m *Model) concerns(j *fsm.Job, msg *message) bool {
 	if j.Tenant != "" && msg.tenant() != j.Tenant {
 		return false
+	}
+	if j.ByReason.Text != "" {
+		changed := msg.change > j.AsOf.Changes || msg.state == fsm.StateFailed && msg.failedAtMs > j.AsOf.AtMs
+		if changed || !j.ByReason.Selects(msg.why()) {
+			return false
+		}
+		if j.State == fsm.AnyState {
+			return true
+		}
 	}
 	leased := msg.state == fsm.StatePending
 	if j.State == fsm.AnyState {

@@ -40,6 +40,8 @@ func (m *Model) Read(q fsm.Query) fsm.Answer {
 		return m.Stats(q)
 	case fsm.QueryMessages:
 		return m.Messages(q)
+	case fsm.QueryReasons:
+		return m.Reasons(q)
 	case fsm.QueryTenants:
 		return m.tenants(q)
 	case fsm.QueryTopic:
@@ -114,17 +116,25 @@ func (m *Model) Messages(query fsm.Query) fsm.Answer {
 		return fsm.Answer{Code: fsm.CodeQueueNotFound}
 	}
 	a := fsm.Answer{QueueNumber: q.number}
+	for _, msg := range m.filtered(q, query) {
+		a.Messages = append(a.Messages, m.item(q, msg))
+	}
+	a.Messages, a.More = page(a.Messages, query.Limit)
+	return a
+}
+
+// filtered returns the messages that pass a query's filters.
+func (m *Model) filtered(q *queue, query fsm.Query) (found []*message) {
 	for _, msg := range q.messages {
 		item := m.item(q, msg)
 		inState := query.State == fsm.AnyState || query.State == item.State
 		ofTenant := query.Tenant == "" || query.Tenant == item.Tenant
 		inGroup := query.Group == "" || query.Group == msg.group
-		if selected := inState && ofTenant && inGroup; selected && msg.number > query.AfterMessage {
-			a.Messages = append(a.Messages, item)
+		if inState && ofTenant && inGroup && query.ByReason.Selects(msg.why()) && msg.number > query.AfterMessage {
+			found = append(found, msg)
 		}
 	}
-	a.Messages, a.More = page(a.Messages, query.Limit)
-	return a
+	return found
 }
 
 // Inspect serves QueryInspect.

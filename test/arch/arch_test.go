@@ -101,7 +101,7 @@ var testHelpers = []string{"test/parts", "internal/testtool"}
 
 // libraries lists the packages that every package may import, except for the fault harness.
 // TestMachineIsPure also forbids the state machine to import them, except for internal/compress, internal/decode and internal/mac.
-var libraries = []string{"internal/duetime", "internal/worklimit", "internal/compress", "internal/deadconn", "internal/decode", "internal/diskspace", "internal/filter", "internal/jsonscan", "internal/mac", "internal/pinned", "internal/rawdisk", "internal/scratch", "internal/sleep", "internal/statustext", "internal/throttle", "internal/vfs", "internal/zones"}
+var libraries = []string{"internal/duetime", "internal/worklimit", "internal/compress", "internal/deadconn", "internal/decode", "internal/diskspace", "internal/filter", "internal/jsonscan", "internal/loss", "internal/mac", "internal/pinned", "internal/rawdisk", "internal/scratch", "internal/sleep", "internal/statustext", "internal/throttle", "internal/vfs", "internal/zones"}
 
 func TestImportDirections(t *testing.T) {
 	for _, p := range list(t) {
@@ -219,7 +219,7 @@ var pure = []string{
 	"bytes", "cmp", "crypto/hmac", "crypto/sha256", "encoding/base64", "encoding/binary", "encoding/hex", "errors", "fmt", "hash/crc32", "iter",
 	"maps", "math", "math/bits", "regexp", "slices", "sort", "strconv", "strings", "time", "unicode/utf8",
 	"github.com/tidwall/btree", module + "/internal/decode",
-	module + "/fsm/internal/ascending", module + "/fsm/internal/table", module + "/fsm/internal/tree",
+	module + "/fsm/internal/ascending", module + "/fsm/internal/reason", module + "/fsm/internal/table", module + "/fsm/internal/tree",
 	module + "/internal/compress",  // Applying a command only expands payloads, which has one possible result.
 	module + "/internal/worklimit", // Only the simulator changes it.
 	module + "/internal/mac",       // It reuses hashers, but the sum depends only on the arguments.

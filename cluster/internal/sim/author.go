@@ -315,6 +315,7 @@ func (a *author) job(queue string) *fsm.JobOrder {
 		Action: oneOf(a.dice, fsm.ActionDiscard, fsm.ActionRecover, fsm.ActionMove, fsm.ActionMove), Tenant: sometimes(a, 5, a.tenant()),
 		State: oneOf(a.dice, fsm.AnyState, fsm.StateFailed, fsm.StateVisible, fsm.StateDelayed), Expected: uint64(a.below(3)),
 	}
+	j.ByReason = sometimes(a, 3, oneOf(a.dice, fsm.ReasonFilter{Text: "lease expired"}, fsm.ReasonFilter{Text: "ünlucky"}, fsm.ReasonFilter{Text: "R", Partial: true}))
 	switch j.Action {
 	case fsm.ActionRecover:
 		j.State = oneOf(a.dice, fsm.StateFailed, fsm.StateDelayed)
@@ -387,6 +388,7 @@ func (a *author) query() fsm.Query {
 		fsm.Query{Kind: fsm.QueryMessages, Queue: a.queue(), State: fsm.MessageState(a.below(5)), AfterMessage: sometimes(a, 2, token.Message)},
 		fsm.Query{Kind: fsm.QueryInspect, Token: token},
 		fsm.Query{Kind: oneOf(a.dice, fsm.QueryQueue, fsm.QueryJobs, fsm.QuerySpool), Queue: a.queue()},
+		fsm.Query{Kind: fsm.QueryReasons, Queue: a.queue(), ByReason: sometimes(a, 2, fsm.ReasonFilter{Text: "R", Partial: true})},
 		fsm.Query{Kind: fsm.QueryTenants, Queue: a.queue(), Largest: a.oneIn(2)},
 		fsm.Query{Kind: fsm.QueryFind, Message: fsm.MessageID{Queue: token.Queue, Message: token.Message}},
 		fsm.Query{Kind: fsm.QueryFindKey, Key: a.key()},

@@ -59,6 +59,7 @@ var scanningQueries = map[fsm.QueryKind]string{
 	fsm.QueryMessages: "an index by state or tenant would cost every message memory, so a listing skips the others",
 	fsm.QueryTenants:  "the largest tenants are not indexed, because every send and ack would change that index",
 	fsm.QueryPayloads: "a search reads up to MaxSearchedMessages, which is more than these backlogs have",
+	fsm.QueryReasons:  "an index by reason would cost every node memory, so a ranking or a count reads the messages",
 	fsm.QueryTrail:    "a search that has lost a message's trail scans the moved messages, only if the caller asks",
 }
 

@@ -1,8 +1,7 @@
 package channel
 
 import (
-	"net/url"
-	"strings"
+	"github.com/spoolraft/spoolraft/channel/redisurl"
 )
 
 // These are the backends of a connector.
@@ -48,16 +47,13 @@ func (p *parser) redisURL(text string) {
 	if reference.FindString(text) == text && text != "" {
 		return // the whole URL is a ${...} reference to a secret
 	}
-	secret := "x" // This placeholder stands in for each reference. It must not occur in text, or a literal password could pass for a reference.
-	for strings.Contains(text, secret) {
-		secret += "x"
+	withSecrets := func(value string) (redisurl.Endpoint, error) {
+		return redisurl.Parse(reference.ReplaceAllLiteralString(text, value))
 	}
-	u, err := url.Parse(reference.ReplaceAllLiteralString(text, secret))
-	if err != nil || (u.Scheme != "redis" && u.Scheme != "rediss") || u.Host == "" {
-		p.fail("$.url", "must be a URL like redis://:${"+SecretPrefix+"REDIS}@host:6379/0")
-		return
+	if _, err := withSecrets("1"); err != nil { // This value suits every part of a URL.
+		p.fail("$.url", err.Error())
 	}
-	if password, given := u.User.Password(); given && password != secret || strings.Contains(strings.ToLower(u.RawQuery), "password") {
+	if literal, _ := withSecrets(""); literal.Password != "" {
 		p.fail("$.url", "must not contain a password: set an environment variable on every node and refer to it as ${"+SecretPrefix+"NAME}")
 	}
 }

@@ -1,14 +1,11 @@
 package redis
 
 import (
-	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
 	"os"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -30,16 +27,19 @@ type pool struct {
 	// inUse limits the connections. The library's own limit can panic if the pool is closed while a caller waits.
 	inUse  chan struct{}
 	closed atomic.Bool
+	// failures counts the operations that have failed. A connection from before the last of them is not used again,
+	// because the server's address may lead to a new primary by now.
+	failures atomic.Uint64
 }
 
 func newPool(e endpoint) *pool {
-	return &pool{
-		inUse: make(chan struct{}, e.connections),
-		connections: &redis.Pool{
-			DialContext: e.connect, TestOnBorrow: checkIdle,
-			MaxIdle: e.idleConnections, IdleTimeout: e.idleTime, MaxConnLifetime: e.lifetime,
-		},
+	p := &pool{inUse: make(chan struct{}, e.Connections)}
+	p.connections = &redis.Pool{
+		DialContext:  func(ctx context.Context) (redis.Conn, error) { return e.connect(ctx, p.failures.Load()) },
+		TestOnBorrow: p.checkIdle,
+		MaxIdle:      e.IdleConnections, IdleTimeout: e.IdleTime, MaxConnLifetime: e.Lifetime,
 	}
+	return p
 }
 
 func (p *pool) close() error {
@@ -67,6 +67,9 @@ func (p *pool) use(ctx context.Context, operation func(redis.Conn) (any, error))
 	defer p.giveBack(c)
 	deadline, _ := ctx.Deadline()
 	reply, err := operation(bounded{c, deadline})
+	if err != nil {
+		p.failures.Add(1)
+	}
 	if isReply(err) {
 		return nil, notApplied{err}
 	}
@@ -120,74 +123,14 @@ func (b bounded) Do(command string, args ...any) (any, error) {
 // connection is a connection of the library, together with its socket.
 type connection struct {
 	redis.ConnWithTimeout
-	socket net.Conn // beneath TLS
+	socket   net.Conn // beneath TLS
+	failures uint64   // the pool's count when the connection was opened
 }
 
-// DoWithTimeout closes the connection if the server has become a replica, because after a failover its
-// name leads to the new primary.
-func (c connection) DoWithTimeout(limit time.Duration, command string, args ...any) (any, error) {
-	reply, err := c.ConnWithTimeout.DoWithTimeout(limit, command, args...)
-	if isReply(err) && strings.Contains(err.Error(), "READONLY ") {
-		c.Close()
-	}
-	return reply, err
-}
-
-// checkIdle rejects a connection that the server has closed, as after a restart or its idle timeout.
-func checkIdle(c redis.Conn, _ time.Time) error {
-	if isReadable(c.(connection).socket) {
+// checkIdle rejects a connection that is older than a failure, or that the server has closed, as after its idle timeout.
+func (p *pool) checkIdle(c redis.Conn, _ time.Time) error {
+	if idle := c.(connection); idle.failures != p.failures.Load() || isReadable(idle.socket) {
 		return net.ErrClosed
 	}
 	return nil
-}
-
-// connect opens a connection and logs in, before the deadline of ctx.
-func (e endpoint) connect(ctx context.Context) (redis.Conn, error) {
-	dialer := net.Dialer{KeepAliveConfig: keepAlive}
-	socket, err := dialer.DialContext(ctx, e.network, e.address)
-	if err != nil {
-		return nil, err
-	}
-	c, err := e.logIn(ctx, socket)
-	if err != nil {
-		socket.Close()
-		return nil, err
-	}
-	return connection{c.(redis.ConnWithTimeout), socket}, nil
-}
-
-func (e endpoint) logIn(ctx context.Context, socket net.Conn) (redis.Conn, error) {
-	stream := socket
-	if e.tls != nil {
-		secured := tls.Client(socket, e.tls) // The library's own handshake would ignore the deadline.
-		if err := secured.HandshakeContext(ctx); err != nil {
-			return nil, err
-		}
-		stream = secured
-	}
-	c := redis.NewConn(stream, timeout, timeout)
-	deadline, _ := ctx.Deadline()
-	session := bounded{c, deadline}
-	err := e.authenticate(session)
-	if err == nil && e.database != 0 {
-		_, err = session.Do("SELECT", e.database)
-	}
-	if err == nil && e.clientName != "" {
-		_, err = session.Do("CLIENT", "SETNAME", e.clientName)
-	}
-	return c, err
-}
-
-// authenticate first names the user, because a server without a password accepts only that form of AUTH. Servers before
-// Redis 6, and some proxies, know only the other.
-func (e endpoint) authenticate(c redis.Conn) error {
-	hasCredentials := e.password != "" || e.user != "" && e.emptyPassword
-	if !hasCredentials {
-		return nil
-	}
-	_, err := c.Do("AUTH", cmp.Or(e.user, "default"), e.password)
-	if isReply(err) && e.user == "" {
-		_, err = c.Do("AUTH", e.password)
-	}
-	return err
 }

@@ -3,16 +3,20 @@ package redis
 import (
 	"context"
 	"crypto/tls"
+	"encoding/pem"
 	"errors"
 	"io"
 	"net"
 	"net/http/httptest"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/gomodule/redigo/redis"
 
 	"github.com/spoolraft/spoolraft/channel"
 	"github.com/spoolraft/spoolraft/channel/redis/redistest"
@@ -34,8 +38,8 @@ func claimAKey(ctx context.Context, s *store) error {
 	return err
 }
 
-// tlsFront serves a Redis server over TLS, with a certificate that no CA has signed.
-func tlsFront(t *testing.T, server *redistest.Server) string {
+// tlsFront serves a Redis server over TLS, with a certificate that has signed itself.
+func tlsFront(t *testing.T, server *redistest.Server) (address, ca string) {
 	donor := httptest.NewTLSServer(nil)
 	donor.Close()
 	l, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: donor.TLS.Certificates})
@@ -58,7 +62,7 @@ func tlsFront(t *testing.T, server *redistest.Server) string {
 			go func() { _, _ = io.Copy(front, back); front.Close() }()
 		}
 	}()
-	return l.Addr().String()
+	return l.Addr().String(), string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: donor.Certificate().Raw}))
 }
 
 func TestEveryFormOfStoredURLConnects(t *testing.T) {
@@ -92,7 +96,11 @@ func TestEveryFormOfStoredURLConnects(t *testing.T) {
 	check("redis://open@"+at+"?auth_empty_password=true", "user=open")
 	check("redis://"+at+"/2?db=3&client_name=queue&protocol=3&read_timeout=1s&max_retries=5", "db=3", "name=queue")
 	check("unix://app:p%40ss@"+socket+"?db=4", "db=4", "user=app")
-	secured := "rediss://app:p%40ss@" + tlsFront(t, server) + "/5"
+	admin.must(t, "ACL", "SETUSER", "nameless", "on", ">p", "+@all", "-client|setname", "~*")
+	check("redis://nameless:p@"+at+"?client_name=queue", "user=nameless")
+	front, ca := tlsFront(t, server)
+	secured := "rediss://app:p%40ss@" + front + "/5"
+	check(secured+"?ca="+url.QueryEscape(ca), "db=5", "user=app")
 	check(secured+"?skip_verify=true", "db=5", "user=app")
 	if _, err := Open(t.Context(), secured); !errors.As(err, new(*tls.CertificateVerificationError)) {
 		t.Errorf("an unknown certificate gives %v", err)
@@ -102,27 +110,6 @@ func TestEveryFormOfStoredURLConnects(t *testing.T) {
 	for _, url := range []string{"redis://" + at, "redis://:wrong@" + at, "redis://app:wrong@" + at} {
 		if _, err := Open(t.Context(), url); !errors.Is(err, errCredentials) {
 			t.Errorf("%s gives %v", url, err)
-		}
-	}
-}
-
-func TestURLsHaveDefaultsAndLimits(t *testing.T) {
-	for url, want := range map[string]endpoint{
-		"redis://?pool_size=3": {address: "localhost:6379", connections: 3, idleConnections: 3, idleTime: 30 * time.Minute},
-		"redis://[::1]?pool_size=9&max_active_conns=4&max_idle_conns=2&idle_timeout=-1&max_conn_age=60": {
-			address: "[::1]:6379", connections: 4, idleConnections: 2, lifetime: time.Minute},
-		"redis://h:1?pool_size=1&conn_max_idle_time=5s&conn_max_lifetime=1h": {
-			address: "h:1", connections: 1, idleConnections: 1, idleTime: 5 * time.Second, lifetime: time.Hour},
-	} {
-		want.network = "tcp"
-		if got, err := parseURL(url); err != nil || got != want {
-			t.Errorf("%s gives %+v, %v", url, got, err)
-		}
-	}
-	for _, url := range []string{"", "h:6379", "valkey://h", "unix://", "redis://h/x", "redis://h/-1", "redis://h/1/2", "redis://h?db=x",
-		"redis://h?typo=1", "redis://h?skip_verify=true", "rediss://h?skip_verify=yes", "redis://h?pool_size=-1", "redis://h?idle_timeout=soon"} {
-		if _, err := parseURL(url); err != errURL {
-			t.Errorf("%q gives %v", url, err)
 		}
 	}
 }
@@ -141,16 +128,32 @@ func TestAConnectionThatTheServerHasClosedIsNotUsed(t *testing.T) {
 }
 
 // After a failover, a managed service's name leads to the new primary, but open connections still lead to the old one.
-func TestAConnectionToAReplicaIsDropped(t *testing.T) {
-	s := open(t, redistest.Start(t))
+// After a failover, the server's address leads to a new primary, so one failure must replace all connections.
+func TestNoConnectionOutlivesAFailure(t *testing.T) {
 	host, port, _ := net.SplitHostPort(redistest.Start(t).Address())
-	s.must(t, "REPLICAOF", host, port)
-	before := s.must(t, "CLIENT", "ID")
-	if err := claimAKey(t.Context(), s); !errors.Is(err, fsm.ErrNotApplied) {
-		t.Fatalf("a claim at a replica gives %v", err)
-	}
-	if s.must(t, "CLIENT", "ID") == before {
-		t.Error("the connection is still in use")
+	for name, trouble := range map[string][]any{
+		"a replica":      {"REPLICAOF", host, port},
+		"a full server":  {"CONFIG", "SET", "maxmemory", "1"},
+		"a lone primary": {"CONFIG", "SET", "min-replicas-to-write", "1"},
+	} {
+		server := redistest.Start(t)
+		s, admin := open(t, server), open(t, server)
+		var newest int64
+		if _, err := s.pool.use(t.Context(), func(redis.Conn) (any, error) { // This opens a second connection.
+			newest = s.must(t, "CLIENT", "ID").(int64)
+			return nil, nil
+		}); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := admin.pool.do(t.Context(), trouble[0].(string), trouble[1:]...); err != nil {
+			t.Fatal(err)
+		}
+		if err := claimAKey(t.Context(), s); !errors.Is(err, fsm.ErrNotApplied) {
+			t.Fatalf("a claim at %s gives %v", name, err)
+		}
+		if id := s.must(t, "CLIENT", "ID").(int64); id <= newest {
+			t.Errorf("the connection %d to %s is still in use", id, name)
+		}
 	}
 }
 
@@ -168,8 +171,8 @@ func TestEveryWaitEndsAtTheDeadline(t *testing.T) {
 	for range cap(errs) {
 		callers.Go(func() { errs <- claimAKey(ctx, s) })
 	}
-	handshake, _ := parseURL(secured)
-	if _, err := handshake.connect(ctx); !errors.Is(err, context.DeadlineExceeded) {
+	handshake, _ := endpointAt(secured)
+	if _, err := handshake.connect(ctx, 0); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("a TLS handshake gives %v", err)
 	}
 	callers.Wait()

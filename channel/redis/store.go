@@ -49,7 +49,7 @@ var explanations = []struct {
 	{"ACL failure in script", errPermissions},
 	{"DB index is out of range", errors.New("the Redis server has no database with the number in the connector's URL")},
 	{"CLUSTERDOWN ", errors.New("the Redis Cluster is not complete")},
-	{"MOVED ", errSharded},
+	{"MOVED ", errors.New("the Redis server is a replica or one shard of a Redis Cluster: connect to a primary that holds all keys")},
 }
 
 func explained(err error) error {
@@ -67,7 +67,7 @@ type store struct{ pool *pool }
 // Open implements [channel.OpenStore]. If the connection is lost later, the next operation
 // reconnects.
 func Open(ctx context.Context, url string) (channel.RemoteStore, error) {
-	server, err := parseURL(url)
+	server, err := endpointAt(url)
 	if err != nil {
 		return nil, err
 	}
@@ -110,7 +110,7 @@ func masters(clusterInfo string) (n int) {
 // respondsWithoutTLS reports whether a server whose TLS handshake failed responds in plain
 // text. It sends no credentials.
 func respondsWithoutTLS(server endpoint) bool {
-	c, err := net.DialTimeout(server.network, server.address, timeout)
+	c, err := net.DialTimeout(server.Network, server.Address, timeout)
 	if err != nil {
 		return false
 	}

@@ -70,7 +70,6 @@ type rig struct {
 	store   *store
 	channel *channel.Channel
 	lost    string // the error kind to expect of a delivery that loses its deduplication key to another while its step runs
-	repeat  string // the error kind to expect when the delivery that lost its key is repeated
 	step    func()
 	runs    int
 	env     *channel.Env
@@ -85,10 +84,10 @@ func (r *rig) RoundTrip(q *http.Request) (*http.Response, error) {
 }
 
 func newRig(t *testing.T, policy string) *rig {
-	r := &rig{T: t, server: redistest.Start(t), step: func() {}, status: 200, repeat: channel.KindInFlight}
+	r := &rig{T: t, server: redistest.Start(t), step: func() {}, status: 200}
 	r.store = open(t, r.server)
 	if policy == "deny" {
-		r.lost, r.repeat = channel.KindUnconfirmed, channel.KindDuplicate
+		r.lost = channel.KindUnconfirmed
 	}
 	c, err := channel.Parse([]byte(fmt.Sprintf(`{"deduplication": {"header": "Key", "window_secs": 3600, "on_backend_error": %q},
 		"steps": [{"http": {"url": "http://server/"}}]}`, policy)))
@@ -172,7 +171,8 @@ func TestAFlushedServerForgets(t *testing.T) {
 			r.claimByAnother("b", channel.Claimed)
 		}
 		r.deliver("b", r.lost, 3)
-		r.deliver("b", r.repeat, 3)
+		r.deliver("b", channel.KindDuplicate, 3)
+		r.claimByAnother("b", channel.Claimed) // It still holds the key.
 	})
 }
 
@@ -183,7 +183,8 @@ func TestAnExpiredClaimDoesNotOverwriteANewerOne(t *testing.T) {
 			r.claimByAnother("a", channel.Claimed)
 		}
 		r.deliver("a", r.lost, 1)
-		r.deliver("a", r.repeat, 1)
+		r.deliver("a", channel.KindDuplicate, 1)
+		r.claimByAnother("a", channel.Claimed) // It still holds the key.
 		r.step = func() { advance(r.T, r.store, time.Hour) }
 		r.deliver("b", "", 2)
 		r.deliver("b", "duplicate", 2)

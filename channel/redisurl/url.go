@@ -1,9 +1,11 @@
-package redis
+// Package redisurl parses the URL of a Redis connector, both when it is saved and when a node connects.
+package redisurl
 
 import (
 	"cmp"
-	"crypto/tls"
 	"errors"
+	"fmt"
+	"maps"
 	"math"
 	"net"
 	"net/url"
@@ -15,20 +17,23 @@ import (
 )
 
 // errURL reports an invalid URL. It omits the details, which could contain part of the password.
-var errURL = errors.New("the URL must be redis://USER:PASSWORD@HOST:PORT/DATABASE, rediss:// with TLS, or unix://, " +
+var errURL = errors.New("must be redis://USER:PASSWORD@HOST:PORT/DATABASE, rediss:// with TLS, or unix:///PATH, " +
 	"with special characters of the password percent-encoded")
 
-// endpoint is what a connector's URL says about a server and the connections to it.
-type endpoint struct {
-	network, address string
-	tls              *tls.Config // nil without TLS
-	user, password   string
-	emptyPassword    bool // whether a user without a password logs in too
-	database         int
-	clientName       string
+// Endpoint is what a connector's URL says about a server and the connections to it.
+type Endpoint struct {
+	Network, Address string
+	User, Password   string
+	EmptyPassword    bool // whether a user without a password logs in too
+	Database         int
+	ClientName       string
 
-	connections, idleConnections int           // the most that may be in use, and idle
-	idleTime, lifetime           time.Duration // 0 means no limit
+	TLSName    string // the server's name in its certificate; "" without TLS
+	CA         string // in PEM format; "" for the system's CAs
+	SkipVerify bool
+
+	Connections, IdleConnections int           // the most that may be in use, and idle
+	IdleTime, Lifetime           time.Duration // 0 means no limit
 }
 
 // ignoredOptions are the options of go-redis's URLs that a stored connector may have, and that have no effect.
@@ -38,51 +43,61 @@ var ignoredOptions = strings.Fields(`protocol max_retries min_retry_backoff max_
 	identity_suffix pool_fifo pool_timeout min_idle_conns max_concurrent_dials pipeline_pool_size pipeline_min_idle_conns
 	pipeline_read_buffer_size pipeline_write_buffer_size conn_max_lifetime_jitter conn_max_lifetime_reap_interval`)
 
-func parseURL(text string) (endpoint, error) {
+// Parse reads a URL. Its error completes a sentence about the URL, and never quotes a value.
+func Parse(text string) (Endpoint, error) {
 	u, err := url.Parse(text)
 	if err != nil {
-		return endpoint{}, errURL
+		return Endpoint{}, errURL
 	}
-	e := endpoint{user: u.User.Username()}
-	e.password, _ = u.User.Password()
+	e := Endpoint{User: u.User.Username()}
+	e.Password, _ = u.User.Password()
 	o := options{unread: u.Query()}
 	switch u.Scheme {
 	case "redis", "rediss":
 		host := cmp.Or(u.Hostname(), "localhost")
-		e.network = "tcp"
-		e.address = net.JoinHostPort(host, cmp.Or(u.Port(), "6379"))
-		e.database = o.count(strings.Trim(u.Path, "/"))
+		e.Network = "tcp"
+		e.Address = net.JoinHostPort(host, cmp.Or(u.Port(), "6379"))
+		e.Database = o.count(strings.Trim(u.Path, "/"))
 		if u.Scheme == "rediss" {
-			e.tls = &tls.Config{ServerName: host, InsecureSkipVerify: o.flag(o.take("skip_verify"))}
+			e.TLSName = host
+			e.CA = o.take("ca")
+			e.SkipVerify = o.flag(o.take("skip_verify"))
 		}
 	case "unix":
-		e.network = "unix"
-		e.address = u.Path
+		e.Network = "unix"
+		e.Address = u.Path
 	}
 	e.apply(&o)
-	if strings.TrimSpace(e.address) == "" || o.invalid || o.hasUnknown() {
-		return endpoint{}, errURL
+	passwordMayReachQuery := strings.Contains(u.RawQuery, "@") && u.User == nil
+	unknown := o.unknown()
+	switch {
+	case strings.TrimSpace(e.Address) == "", len(unknown) > 0 && passwordMayReachQuery:
+		return Endpoint{}, errURL
+	case len(unknown) > 0:
+		return Endpoint{}, fmt.Errorf("has the option %q, which is unknown or does not suit its scheme", unknown[0])
+	case o.invalid:
+		return Endpoint{}, errors.New("has a database or an option whose value is not a valid number, duration or boolean")
 	}
 	return e, nil
 }
 
 // apply reads the options that every scheme has.
-func (e *endpoint) apply(o *options) {
+func (e *Endpoint) apply(o *options) {
 	if database := o.take("db"); database != "" {
-		e.database = o.count(database)
+		e.Database = o.count(database)
 	}
-	e.clientName = o.take("client_name")
-	e.emptyPassword = o.flag(o.take("auth_empty_password"))
-	e.connections = cmp.Or(o.count(o.take("pool_size")), 10*runtime.GOMAXPROCS(0))
+	e.ClientName = o.take("client_name")
+	e.EmptyPassword = o.flag(o.take("auth_empty_password"))
+	e.Connections = cmp.Or(o.count(o.take("pool_size")), 10*runtime.GOMAXPROCS(0))
 	if most := o.integer(o.take("max_active_conns")); most > 0 {
-		e.connections = min(e.connections, most)
+		e.Connections = min(e.Connections, most)
 	}
-	e.idleConnections = e.connections
+	e.IdleConnections = e.Connections
 	if most := o.integer(o.take("max_idle_conns")); most > 0 {
-		e.idleConnections = most
+		e.IdleConnections = most
 	}
-	e.idleTime = o.duration(cmp.Or(o.take("conn_max_idle_time"), o.take("idle_timeout"), "30m"))
-	e.lifetime = o.duration(cmp.Or(o.take("conn_max_lifetime"), o.take("max_conn_age"), "0"))
+	e.IdleTime = o.duration(cmp.Or(o.take("conn_max_idle_time"), o.take("idle_timeout"), "30m"))
+	e.Lifetime = o.duration(cmp.Or(o.take("conn_max_lifetime"), o.take("max_conn_age"), "0"))
 }
 
 // options reads the values in a URL, and remembers whether one was invalid. An empty text gives the zero value.
@@ -101,13 +116,9 @@ func (o *options) take(name string) string {
 	return values[len(values)-1]
 }
 
-func (o *options) hasUnknown() bool {
-	for name := range o.unread {
-		if !slices.Contains(ignoredOptions, name) {
-			return true
-		}
-	}
-	return false
+func (o *options) unknown() []string {
+	isIgnored := func(name string) bool { return slices.Contains(ignoredOptions, name) }
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(o.unread)), isIgnored)
 }
 
 func (o *options) require(valid bool) { o.invalid = o.invalid || !valid }

@@ -146,10 +146,10 @@ func (i *ingress) noteTopics(m metadata) {
 	last.unavailable = unavailable
 }
 
-// measure counts the records that the group has not committed. It ignores missing and forbidden
-// topics.
+// measure counts the records that the group has not committed. That includes those behind an open
+// transaction, but not those of missing and forbidden topics.
 func (i *ingress) measure(ctx context.Context, m metadata) (l lag, failure error) {
-	starts, ends := m.list(ctx, i.admin.ListStartOffsets), m.list(ctx, i.admin.ListCommittedOffsets)
+	starts, ends := m.list(ctx, i.admin.ListStartOffsets), m.list(ctx, i.admin.ListEndOffsets)
 	commits, noCommits := i.fetchCommits(ctx, i.config.Group)
 	readers, noReaders := i.readers(ctx)
 	if err := cmp.Or(noCommits, noReaders); err != nil {

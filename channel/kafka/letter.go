@@ -1,13 +1,15 @@
 package kafka
 
 import (
+	"bytes"
+	"compress/gzip"
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
-	"strconv"
 	"time"
+
+	"github.com/klauspost/compress/zstd"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -44,8 +46,6 @@ const (
 	// letterOverhead is the number of bytes allowed for the headers that are added to a Kafka record when it
 	// is dead-lettered.
 	letterOverhead = 64 << 10
-	// maxBytesSetting is the topic setting that limits the size of a batch of records.
-	maxBytesSetting = "max.message.bytes"
 )
 
 // letterOptions returns the options of the client that writes dead letters. Idempotent writes
@@ -56,7 +56,28 @@ func letterOptions() []kgo.Opt {
 		kgo.DisableIdempotentWrite(),
 		kgo.RecordDeliveryTimeout(produceTimeout),
 		kgo.ProducerBatchMaxBytes(maxLetterBytes),
+		kgo.WithCompressor(tightest{}),
 	}
+}
+
+// tightest compresses a letter about as well as any producer did its record, because Kafka limits the compressed size.
+type tightest struct{}
+
+// gzipper is safe for concurrent use. Making it cannot fail, because its codec is valid.
+var gzipper, _ = kgo.DefaultCompressor(kgo.GzipCompression().WithLevel(gzip.BestCompression))
+
+// Compress implements [kgo.Compressor]. It prefers gzip, which every consumer reads, unless the result is large and zstd's smaller.
+func (tightest) Compress(dst *bytes.Buffer, src []byte, flags ...kgo.CompressFlag) ([]byte, kgo.CompressionCodecType) {
+	zipped, codec := gzipper.Compress(dst, src)
+	if len(zipped) <= letterOverhead || slices.Contains(flags, kgo.CompressDisableZstd) {
+		return zipped, codec
+	}
+	// The client's own encoder would miss the repetitions that lie more than 64 KiB apart. These options are valid.
+	encoder, _ := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedBetterCompression), zstd.WithEncoderConcurrency(1), zstd.WithLowerEncoderMem(true))
+	if other := encoder.EncodeAll(src, nil); len(other) < len(zipped) {
+		return other, kgo.CodecZstd
+	}
+	return zipped, codec
 }
 
 // deadLetter makes one attempt to write the run's first record, which has failed, to its dead-letter topic.
@@ -124,39 +145,3 @@ func (i *ingress) letterOf(topic string, record *kgo.Record, why error, dropped 
 }
 
 func originOf(r *kgo.Record) string { return fmt.Sprintf("%s/%d/%d", r.Topic, r.Partition, r.Offset) }
-
-// makeTopic creates a dead-letter topic, unless it exists. The new topic's size limit fits the records of
-// the source topic, which the "of" argument names. If the Kafka user lacks permission to create topics,
-// makeTopic returns an error even if the topic exists.
-func (i *ingress) makeTopic(ctx context.Context, topic, of string) (err error) {
-	if _, made := i.made.Load(topic); made {
-		return nil
-	}
-	var settings []map[string]*string
-	if limit := i.maxBytes(ctx, of); limit > 0 {
-		text := strconv.Itoa(min(limit+letterOverhead, math.MaxInt32))
-		settings = append(settings, map[string]*string{maxBytesSetting: &text})
-	}
-	for _, s := range append(settings, nil) { // retry without settings, because some Kafka services do not let users set the size limit
-		if _, err = i.admin.CreateTopic(ctx, -1, -1, s, topic); err == nil || errors.Is(err, kerr.TopicAlreadyExists) {
-			return nil
-		}
-	}
-	return err
-}
-
-// maxBytes returns a topic's size limit, or 0 if this client cannot read it.
-func (i *ingress) maxBytes(ctx context.Context, topic string) (limit int) {
-	resources, err := i.admin.DescribeTopicConfigs(ctx, topic)
-	if err != nil {
-		return 0
-	}
-	for _, r := range resources {
-		for _, c := range r.Configs {
-			if c.Key == maxBytesSetting {
-				limit, _ = strconv.Atoi(c.MaybeValue())
-			}
-		}
-	}
-	return limit
-}

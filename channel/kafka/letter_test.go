@@ -3,12 +3,15 @@ package kafka
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -79,6 +82,70 @@ func TestADeadLetterFitsItsTopicOrOmitsItsBody(t *testing.T) {
 			if whole != (c.dropped == dropNothing) || headerOf(letter, droppedHeader) != c.dropped || string(letter.Key) != c.key ||
 				headerOf(letter, originHeader) != w.topic+"/0/0" {
 				t.Errorf("%d bytes with the key %q and %s", len(letter.Value), letter.Key, letter.Headers)
+			}
+		})
+	}
+}
+
+// The record consists of distant repetitions, which only zstd finds, or of words, for which Snappy is too weak.
+func TestARecordThatFitsOnlyCompressedKeepsItsBody(t *testing.T) {
+	random := rand.NewChaCha8([32]byte{})
+	block := make([]byte, 200<<10)
+	_, _ = random.Read(block)
+	var words []byte
+	for len(words) < 600<<10 {
+		words = fmt.Appendf(words, `{"id": %d, "stock": %d},`, random.Uint64()%1e7, random.Uint64()%1e3)
+	}
+	for name, body := range map[string][]byte{"repetitions": slices.Repeat(block, 4), "words": words} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, 1)
+			w.create(w.config.DeadLetterOf(w.topic), 1, []string{maxBytesSetting, "220000"})
+			w.must(w.client.ProduceSync(t.Context(), &kgo.Record{Topic: w.topic, Value: body}).FirstErr())
+			w.consume(fail)
+			w.awaitCommitted(0, 1)
+			if letter := w.deadLetters(1)[0]; !slices.Equal(letter.Value, body) {
+				t.Errorf("the letter has %d of %d bytes", len(letter.Value), len(body))
+			}
+		})
+	}
+}
+
+func TestACreatedDeadLetterTopicIsAsSafeAsItsSource(t *testing.T) {
+	for name, c := range map[string]struct{ source, want map[string]string }{
+		"retained":  {map[string]string{retentionSetting: "2592000000"}, map[string]string{retentionSetting: "2592000000"}},
+		"compacted": {map[string]string{cleanupSetting: "compact"}, map[string]string{retentionSetting: "-1", cleanupSetting: "delete"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			const replicas = 2 // The fake's default is one for each broker.
+			w := newTopic(t, 1, newFake(t, kfake.NumBrokers(3)).ListenAddrs())
+			w.topic += "-source"
+			w.config.Topics = []string{w.topic}
+			settings := map[string]*string{}
+			for key, value := range c.source {
+				settings[key] = &value
+			}
+			_, err := w.admin.CreateTopic(t.Context(), 1, replicas, settings, w.topic)
+			w.must(err)
+			w.produce(0, "a")
+			w.consume(fail)
+			w.awaitCommitted(0, 1)
+			letters := w.config.DeadLetterOf(w.topic)
+			topics, err := w.admin.ListTopics(t.Context(), letters)
+			w.must(err)
+			if got := topics[letters].Partitions.NumReplicas(); got != replicas {
+				t.Errorf("the topic has %d replicas", got)
+			}
+			configs, err := w.admin.DescribeTopicConfigs(t.Context(), letters)
+			w.must(err)
+			got := map[string]string{}
+			for _, setting := range configs[0].Configs {
+				got[setting.Key] = setting.MaybeValue()
+			}
+			for key, want := range c.want {
+				if got[key] != want {
+					t.Errorf("%s is %q, want %q", key, got[key], want)
+				}
 			}
 		})
 	}

@@ -98,3 +98,23 @@ func TestAnotherClusterInTheGroupIsReported(t *testing.T) {
 	drill.Stop(over())
 	await.Until(w, "the end of the warning", foreign(0))
 }
+
+func TestRecordsBehindAnOpenTransactionCountAsLag(t *testing.T) {
+	w := newWorld(t, 1)
+	producer, err := kgo.NewClient(kgo.SeedBrokers(w.config.Brokers...), kgo.TransactionalID(w.topic), kgo.TransactionTimeout(waitTimeout), kgo.UnknownTopicRetries(-1))
+	w.must(err)
+	defer producer.Close()
+	w.must(producer.BeginTransaction())
+	w.must(producer.ProduceSync(t.Context(), &kgo.Record{Topic: w.topic}).FirstErr())
+	w.produce(0, "a", "b")
+	i, _ := w.consume(func(context.Context, *channel.Delivery) ([]byte, error) { return nil, nil })
+	hasLag := func(records int64) func() bool {
+		return func() bool {
+			i.check()
+			return i.Status().TopicLag == records
+		}
+	}
+	await.Until(w, "the lag of three records", hasLag(3))
+	w.must(producer.EndTransaction(t.Context(), kgo.TryAbort))
+	await.Until(w, "no lag", hasLag(0))
+}

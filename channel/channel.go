@@ -56,6 +56,8 @@ type Env struct {
 	// as processed yet. It maps a channelKey to the fsm.Owner of that key. Its entries survive changes to a
 	// channel's configuration.
 	unsettled sync.Map
+	// running maps a channelKey to the *run that has that key.
+	running sync.Map
 }
 
 // Delivery is a request to a channel, over any transport. The transport supplies the check functions
@@ -74,6 +76,16 @@ type Delivery struct {
 	Admit func() error
 	// Memory, unless it is nil, counts the connections and responses of the steps.
 	Memory Memory
+
+	unwrapped []byte // see [signatureForm.eventIn]
+}
+
+// event returns the body in which paths are looked up.
+func (d *Delivery) event() []byte {
+	if d.unwrapped != nil {
+		return d.unwrapped
+	}
+	return d.Body
 }
 
 // passedOn returns the body that the first step of the channel's workflow receives.
@@ -147,6 +159,7 @@ func (ch *Channel) Deliver(ctx context.Context, d *Delivery) (body []byte, err e
 	if response, ok := ch.handshake(d); ok {
 		return response, nil
 	}
+	d.unwrapped = ch.config.Signature.form().eventIn(d)
 	// A called channel's step may have passed on a server's response, which stays whole.
 	defer func() { d.Answer.Empty = ch.config.EmptyResponse && d.Answer.Status == 0 }()
 	key, err := ch.key(d)

@@ -42,6 +42,12 @@ func (ch *Channel) processClaimed(ctx context.Context, c Claim, l *load) error {
 	if refusal := ch.refusalOf(c, decision); refusal != nil {
 		return refusal
 	}
+	endRun, err := ch.beginRun(ctx, c, true)
+	if err != nil {
+		_ = ch.end(ctx, c, released, storeTimeout)
+		return err
+	}
+	defer endRun()
 	done := false
 	defer func() {
 		if !done { // The workflow failed or did not start, or a step panicked.
@@ -61,11 +67,19 @@ func (ch *Channel) processClaimed(ctx context.Context, c Claim, l *load) error {
 	return nil
 }
 
-// processUnchecked runs the workflow without a duplicate check, because the attempt to reserve (claim) the
-// deduplication key in the store has failed. If the workflow succeeds, the key is recorded as processed as
-// soon as the store recovers, so that duplicates can run only during the outage. The mayHold argument says
-// whether the store may have recorded the claim despite the failure.
+// processUnchecked runs the workflow although the attempt to claim the deduplication key has failed, unless this node
+// knows the key. If the workflow succeeds, the key is recorded as processed as soon as the store recovers, so that
+// duplicates can run only during the outage. The mayHold argument says whether the store may have recorded the claim
+// despite the failure.
 func (ch *Channel) processUnchecked(ctx context.Context, c Claim, mayHold bool, l *load) error {
+	endRun, refusal := ch.beginUncheckedRun(ctx, c)
+	if refusal != nil {
+		if mayHold {
+			ch.endLater(c, released)
+		}
+		return refusal
+	}
+	defer endRun()
 	ch.observe(EventUnchecked)
 	done := false
 	defer func() {

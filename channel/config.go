@@ -1,6 +1,7 @@
 package channel
 
 import (
+	"cmp"
 	"fmt"
 	"net/textproto"
 	"net/url"
@@ -43,7 +44,8 @@ type Config struct {
 	// EmptyResponse leaves out the body of the response to a successful delivery or a duplicate.
 	EmptyResponse bool
 
-	references []secretUse // the fields that refer to secrets
+	references    []secretUse // the fields that refer to secrets
+	malformedPath *ConfigError
 
 	// groupFrom holds the header or the JSON path that names a message's group, for each step that has one.
 	groupFrom map[*EnqueueStep]string
@@ -51,8 +53,8 @@ type Config struct {
 
 // Deduplication configures how a channel recognizes a repeated delivery, and how long it stores each key.
 type Deduplication struct {
-	Header    string // the canonical name of the header with the key; if "", Member says where the key is in the JSON body
-	Member    member
+	Header    string // the canonical name of the header with the key; if "", Member says where the key is
+	Member    member // if both are "", the key is the provider's id of the event
 	Window    time.Duration
 	Connector string // the name of the configured store that holds the keys; "" for the default store
 	Deny      bool   // reject deliveries while the store is unavailable, instead of processing them unchecked
@@ -109,6 +111,7 @@ func Parse(document []byte) (*Config, error) {
 	c := &Config{Timeout: DefaultTimeoutMs * time.Millisecond, MaxBodyBytes: DefaultMaxBodyBytes}
 	p := &parser{}
 	timeoutMs := DefaultTimeoutMs
+	var emptyResponse *bool
 	p.object("$", document, fields{
 		"deduplication":   func(at string, raw []byte) { c.Deduplication = p.deduplication(at, raw) },
 		"steps":           func(at string, raw []byte) { c.Steps = p.steps(at, raw) },
@@ -118,10 +121,17 @@ func Parse(document []byte) (*Config, error) {
 		"max_body_bytes":  p.integer(&c.MaxBodyBytes, 1, MaxBodyBytes),
 		"signature":       func(at string, raw []byte) { c.Signature = p.signature(at, raw) },
 		"forward_headers": func(at string, raw []byte) { c.ForwardHeaders = p.forwardHeaders(at, raw) },
-		"empty_response":  p.flag(&c.EmptyResponse),
+		"empty_response":  p.optionalFlag(&emptyResponse),
 		"ingress":         func(at string, raw []byte) { c.Kafka = p.ingress(at, raw) },
 	}, "steps")
 	p.checkTenants(c)
+	p.completeDeduplication(c)
+	if emptyResponse != nil {
+		c.EmptyResponse = *emptyResponse
+	} else {
+		onlyStores := !slices.ContainsFunc(c.Steps, func(s Step) bool { return s.Enqueue == nil })
+		c.EmptyResponse = c.Signature.form().showsResponse && onlyStores
+	}
 	if c.EmptyResponse && slices.ContainsFunc(c.Steps, func(s Step) bool { return s.HTTP != nil && s.HTTP.Answer != nil }) {
 		p.fail("$.empty_response", "cannot be combined with a step's answer, which passes a server's response on")
 	}
@@ -132,21 +142,39 @@ func Parse(document []byte) (*Config, error) {
 		c.ForwardHeaders = c.Signature.form().forwarded()
 	}
 	c.Timeout, c.groupFrom, c.references = time.Duration(timeoutMs)*time.Millisecond, p.groupFrom, p.references
+	c.malformedPath = p.malformedPath
 	return c, nil
+}
+
+// completeDeduplication takes what the configuration leaves out from its provider, or else from the defaults.
+func (p *parser) completeDeduplication(c *Config) {
+	provider := c.Signature.form()
+	hasProvidersKey := len(provider.keys) > 0
+	if c.Deduplication == nil && hasProvidersKey {
+		c.Deduplication = &Deduplication{}
+	}
+	d := c.Deduplication
+	if d == nil {
+		return
+	}
+	if d.Header == "" && d.Member == "" && !hasProvidersKey {
+		p.fail("$.deduplication.header", "is missing")
+	}
+	d.Window = cmp.Or(d.Window, provider.window, DefaultWindowSeconds*time.Second)
 }
 
 func (p *parser) deduplication(at string, raw []byte) *Deduplication {
 	d := &Deduplication{}
-	window, policy := DefaultWindowSeconds, "allow"
+	window, policy := 0, "allow"
 	p.object(at, raw, fields{
-		"header":           p.text(&d.Header, func(s string) bool { return isMember(s) || isFieldName(s) && !strings.HasPrefix(s, memberPrefix) }, "a valid header name, or a path into the JSON body such as $.id"),
+		"header":           p.source(&d.Header, isFieldName, "a valid header name, or a path into the JSON body such as $.id"),
 		"window_secs":      p.integer(&window, 1, MaxWindowSeconds),
 		"connector":        p.text(&d.Connector, fsm.ValidName, "the name of a connector"),
 		"on_backend_error": p.text(&policy, func(s string) bool { return s == "allow" || s == "deny" }, `"allow" or "deny"`),
 		"required":         p.flag(&d.Required),
 		"compare_body":     p.flag(&d.CompareBody),
 		"quoted_keys":      p.flag(&d.QuotedKeys),
-	}, "header")
+	})
 	if isMember(d.Header) {
 		d.Header, d.Member = "", member(d.Header)
 	}
@@ -200,8 +228,8 @@ func (p *parser) enqueueStep(at string, raw []byte, target string) *EnqueueStep 
 	delay, tenantFrom, groupFrom := 0, "", ""
 	known := fields{
 		"spool":         p.text(&s.Spool, fsm.ValidName, "the name of a spool"),
-		"tenant_from":   p.text(&tenantFrom, isNameSource, nameSources),
-		"group_from":    p.text(&groupFrom, isNameSource, nameSources),
+		"tenant_from":   p.source(&tenantFrom, isNameHeader, nameSources),
+		"group_from":    p.source(&groupFrom, isNameHeader, nameSources),
 		"delay_seconds": p.integer(&delay, 0, fsm.MaxDelaySeconds),
 	}
 	if target == "topic" {

@@ -65,8 +65,6 @@ func TestConfigErrorsNameTheirPath(t *testing.T) {
 		{"empty header", with(`"deduplication": {"header": ""}`), "$.deduplication.header"},
 		{"illegal header", with(`"deduplication": {"header": "no spaces"}`), "$.deduplication.header"},
 		{"header with a colon", with(`"deduplication": {"header": "Key:"}`), "$.deduplication.header"},
-		{"no member", with(`"deduplication": {"header": "$."}`), "$.deduplication.header"},
-		{"a member without a name", with(`"deduplication": {"header": "$.a..b"}`), "$.deduplication.header"},
 		{"header is null", with(`"deduplication": {"header": null}`), "$.deduplication.header"},
 		{"window of 0", with(`"deduplication": {"header": "K", "window_secs": 0}`), "$.deduplication.window_secs"},
 		{"window too long", with(`"deduplication": {"header": "K", "window_secs": 604801}`), "$.deduplication.window_secs"},

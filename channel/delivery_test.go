@@ -19,10 +19,10 @@ func TestAnUnavailableStoreIsHandledByThePolicy(t *testing.T) {
 		t.Run(policy, func(t *testing.T) {
 			r := newRig(t, `"deduplication": {"header": "Idempotency-Key", "on_backend_error": "`+policy+`"}`, httpStep)
 			r.store.err = errors.New("down")
-			for range 2 {
+			for _, key := range []string{"a", "b"} {
 				if policy == "allow" {
-					r.ok(keyed("k"))
-				} else if refusal := r.refused(keyed("k"), 503, "dedup_unavailable"); refusal.RetryAfter <= 0 {
+					r.ok(keyed(key))
+				} else if refusal := r.refused(keyed(key), 503, "dedup_unavailable"); refusal.RetryAfter <= 0 {
 					t.Error("no Retry-After")
 				}
 			}

@@ -45,6 +45,7 @@ func (p *parser) forwardHeaders(at string, raw []byte) []string {
 // workflow to the next.
 type load struct {
 	body        []byte
+	unwrapped   []byte      // the event that the body wraps, which a message gets in its place; nil for none
 	contentType string      // "" if unknown
 	headers     http.Header // the forwarded headers, and the Content-Encoding of the body
 	group       string      // the ordered group of the messages that the workflow enqueues; "" for none
@@ -66,6 +67,7 @@ type load struct {
 func (ch *Channel) newLoad(d *Delivery, key string) *load {
 	l := &load{body: d.passedOn(), contentType: d.Header.Get(contentType), key: key, fromRecord: d.Record != nil, answer: &d.Answer, delivery: d}
 	l.signature = ch.config.Signature
+	l.unwrapped = d.unwrapped
 	l.quoteKey = key != "" && ch.config.Deduplication.QuotedKeys
 	if l.fromRecord {
 		l.group = groupOf(d.Record.Group)
@@ -136,6 +138,7 @@ func groupOf(name []byte) string {
 func (l *load) replaceBody(body []byte, response http.Header) {
 	mediaType := response.Get(contentType)
 	l.body, l.contentType = body, mediaType
+	l.unwrapped = nil
 	for name := range l.headers {
 		switch {
 		case name == contentType && mediaType != "":
@@ -166,6 +169,9 @@ func (l *load) forwardTo(r *http.Request) {
 // message builds the queue message that an enqueue step of the channel's workflow stores. Signature
 // headers are left out, because anyone who can read the queue could otherwise replay the signed request.
 func (ch *Channel) message(to *EnqueueStep, l *load) (Message, error) {
+	if l.unwrapped != nil {
+		l = l.withEventAsBody()
+	}
 	m := Message{EnqueueStep: *to, Body: l.body}
 	keepType, group, tenant := neededToDecode(l.contentType), l.groupFor(ch.config.groupFrom[to]), l.tenantFor(to)
 	hasAttributes, hasRouting := len(l.headers) > 0 || keepType, group != "" || tenant != ""
@@ -192,6 +198,14 @@ func (ch *Channel) message(to *EnqueueStep, l *load) (Message, error) {
 		return m, tooLarge(MaxBodyBytes - m.Envelope.Len())
 	}
 	return m, nil
+}
+
+// withEventAsBody returns a copy of the load as it would be if the provider had sent JSON. The load itself keeps the signed body.
+func (l *load) withEventAsBody() *load {
+	plain := *l
+	plain.headers = l.headers.Clone()
+	plain.replaceBody(l.unwrapped, http.Header{contentType: {"application/json"}})
+	return &plain
 }
 
 // neededToDecode reports whether a media type has a parameter without which the body cannot be read.

@@ -3,7 +3,6 @@ package channel
 import (
 	"cmp"
 	"net/textproto"
-	"strings"
 )
 
 func (p *parser) takeGroupFrom(step *EnqueueStep, from string) {
@@ -27,11 +26,5 @@ func (c *Config) GroupHeaders() (names []string) {
 // none. That source takes precedence over a Kafka record's key. A missing value is not an error, because a
 // webhook also delivers events that concern no entity.
 func (l *load) groupFor(from string) string {
-	var name string
-	if isMember(from) {
-		name, _ = member(from).keyIn(l.delivery.Body)
-	} else if values := l.delivery.Header.Values(from); len(values) == 1 {
-		name = strings.Trim(values[0], " \t")
-	}
-	return cmp.Or(groupOf([]byte(name)), l.group)
+	return cmp.Or(groupOf([]byte(l.delivery.nameAt(from))), l.group)
 }

@@ -31,8 +31,8 @@ type KafkaIngress struct {
 	SASL       *KafkaSASL
 	Topics     []string
 	Group      string
-	Newest     bool   // a new group starts after the last record instead of at the first
-	HeaderOnly bool   // never use the record's Kafka key for deduplication, even if the record lacks the key header
+	Newest     bool // a new group starts after the last record instead of at the first
+	Fallback   KeyFallback
 	Envelope   bool   // steps receive the whole record as JSON, instead of only the record's value
 	KeyAsGroup bool   // the record's Kafka key becomes the ordered group of the messages that the channel enqueues
 	DeadLetter string // the topic for failed records; if "", each source topic has its own dead-letter topic
@@ -42,6 +42,26 @@ type KafkaIngress struct {
 	// true, the missing response counts as one of the record's failed attempts. Otherwise the record is
 	// retried without using up an attempt.
 	FailOnNoResponse bool
+}
+
+// KeyFallback says what the deduplication key of a record without the key header is. A record without a Kafka key has none.
+type KeyFallback uint8
+
+// These are the fallbacks.
+const (
+	KeyAndValue KeyFallback = iota // A record repeats another if both their Kafka keys and their values are equal.
+	KeyAlone                       // The Kafka key names an event.
+	NoFallback                     // The record is not checked.
+)
+
+func fallbackFor(useRecordKey *bool) KeyFallback {
+	switch {
+	case useRecordKey == nil:
+		return KeyAndValue
+	case *useRecordKey:
+		return KeyAlone
+	}
+	return NoFallback
 }
 
 // KafkaTLS configures TLS for connections to brokers. All values are in PEM format.
@@ -108,7 +128,6 @@ type KafkaStatus struct {
 	DeadLetters        uint64 // records dead-lettered since the channel was loaded; the counts below cover the same period
 	DeadLetterFailures uint64 // attempts to write a dead letter that Kafka did not accept
 	Rebalances         uint64
-	LostUpdates        uint64 // records skipped as duplicates of an earlier record that had the same Kafka key but a different value
 	DeletedRecords     uint64 // offsets that Kafka deleted before this node read them
 	LastError          string // "" if there has been none
 	LastErrorAt        time.Time
@@ -147,7 +166,7 @@ func (p *parser) kafka(at string, raw []byte) *KafkaIngress {
 	k := &KafkaIngress{Topics: make([]string, 1), Attempts: DefaultKafkaAttempts}
 	var more []string
 	var start string
-	useKey := true
+	var useRecordKey *bool
 	const address = "an address of the form host:port, with a numeric port and no spaces"
 	const topic = "the name of a topic: 1 to 249 characters of A-Z a-z 0-9 . _ -"
 	p.object(at, raw, fields{
@@ -158,14 +177,16 @@ func (p *parser) kafka(at string, raw []byte) *KafkaIngress {
 		"dead_letter_topic":   p.text(&k.DeadLetter, isTopic, topic),
 		"attempts":            p.integer(&k.Attempts, 1, maxAttempts),
 		"start":               p.text(&start, func(s string) bool { return s == "oldest" || s == "newest" }, `"oldest" or "newest"`),
-		"use_record_key":      p.flag(&useKey),
+		"use_record_key":      p.optionalFlag(&useRecordKey),
 		"envelope":            p.flag(&k.Envelope),
 		"key_as_group":        p.flag(&k.KeyAsGroup),
 		"tls":                 func(at string, raw []byte) { k.TLS = p.kafkaTLS(at, raw) },
 		"sasl":                func(at string, raw []byte) { k.SASL = p.kafkaSASL(at, raw) },
 		"fail_on_no_response": p.flag(&k.FailOnNoResponse),
 	}, "brokers", "topic", "group")
-	k.Topics, k.Newest, k.HeaderOnly = append(k.Topics, more...), start == "newest", !useKey
+	k.Topics = append(k.Topics, more...)
+	k.Newest = start == "newest"
+	k.Fallback = fallbackFor(useRecordKey)
 	return k
 }
 
@@ -248,6 +269,14 @@ func (p *parser) flag(to *bool) func(at string, raw []byte) {
 			return
 		}
 		*to = string(raw) == "true"
+	}
+}
+
+// optionalFlag is like flag, but leaves nil if the field is missing.
+func (p *parser) optionalFlag(to **bool) func(at string, raw []byte) {
+	return func(at string, raw []byte) {
+		*to = new(bool)
+		p.flag(*to)(at, raw)
 	}
 }
 

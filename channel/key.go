@@ -12,7 +12,9 @@ func (ch *Channel) key(d *Delivery) (string, error) {
 	case dedup == nil:
 		return "", nil
 	case dedup.Member != "":
-		return dedup.Member.keyIn(d.Body)
+		return dedup.Member.keyIn(d.event())
+	case dedup.Header == "":
+		return ch.providersKey(d)
 	case d.Record == nil:
 		return dedup.keyOf(d.Header.Values(dedup.Header))
 	case d.Record.Key != nil && len(d.Record.Key) == 0: // reject an empty key, because all records with an empty key would count as duplicates of each other
@@ -20,6 +22,24 @@ func (ch *Channel) key(d *Delivery) (string, error) {
 	default:
 		return string(d.Record.Key), nil
 	}
+}
+
+// providersKey returns the id that the channel's provider has given to an event, or "" for a delivery without one, such as
+// a slash command or a Kafka record.
+func (ch *Channel) providersKey(d *Delivery) (string, error) {
+	if d.Record != nil {
+		return "", nil
+	}
+	sources := ch.config.Signature.form().keys
+	for _, source := range sources {
+		if key := d.nameAt(source); key != "" {
+			return key, nil
+		}
+	}
+	if ch.config.Deduplication.Required {
+		return "", badKey("is missing, and this channel requires " + sources[0])
+	}
+	return "", nil
 }
 
 // keyOf reads the key from the values of its header.

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"time"
-
-	"github.com/spoolraft/spoolraft/fsm"
 )
 
 // lapseGrace is how long a delivery waits before it takes over a deduplication key that another delivery
@@ -27,6 +25,9 @@ type OtherStores struct {
 	// Cluster reads the cluster's replicated store. It is called before a delivery claims its key, and again
 	// afterwards, so that it can reject a claim in a store that the channel has left meanwhile.
 	Cluster Lookup
+	// Replica reads this node's copy of the replicated store. It is called only if the channel's store has failed, and
+	// its error is ignored.
+	Replica Lookup
 	// Previous reads the stores that the channel used earlier, within the current deduplication window.
 	Previous Lookup
 	// Confirmed returns the version of the channel's list of stores in which Cluster last found the channel's
@@ -112,22 +113,6 @@ func (ch *Channel) lookUp(ctx context.Context, c Claim, lookups ...Lookup) (Deci
 		lapsed = lapsed || d.Lapsed
 	}
 	return Decision{Verdict: Claimed, Lapsed: lapsed}, nil
-}
-
-// channelKey identifies a key among those of all channels.
-type channelKey struct {
-	channel string
-	key     fsm.Fingerprint
-}
-
-// lookUpUnsettled reports a duplicate if a delivery with this deduplication key succeeded on this node,
-// but the store has not yet recorded that success. It does so only for a channel with the deny policy,
-// which prefers rejecting a delivery to processing it twice.
-func (ch *Channel) lookUpUnsettled(_ context.Context, c Claim) (Decision, error) {
-	if holder, ok := ch.env.unsettled.Load(channelKey{c.Channel, c.Key}); ok && ch.config.Deduplication.Deny {
-		return Decision{Verdict: Duplicate, Holder: holder.(fsm.Owner)}, nil
-	}
-	return Decision{Verdict: Claimed}, nil
 }
 
 // settleInCluster marks a deduplication key as processed in the replicated store, after the channel's own

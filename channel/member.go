@@ -4,21 +4,49 @@ import (
 	"bytes"
 	"encoding/json"
 	"regexp"
+	"strconv"
 	"strings"
 )
 
-// member is the path of a field in a JSON body, such as $.data.object.id. The field holds a delivery's
-// deduplication key or its tenant.
+// member is the path of a field in a JSON body, such as $.entry[0].id. The field holds a delivery's
+// deduplication key, its tenant or its group.
 type member string
 
-const memberPrefix = "$."
+var (
+	// wellFormedPath matches the paths that lead to one field. It excludes JSONPath's wildcards, filters, quotes and functions.
+	wellFormedPath = regexp.MustCompile(`^\$(\.[^.\[\]*"'()]*[^\s.\[\]*"'()]|\[(0|[1-9][0-9]*)\])+$`)
+	integer        = regexp.MustCompile(`^-?[0-9]+$`)
+	indexesAsNames = strings.NewReplacer("[", ".", "]", "")
+)
 
-func isMember(s string) bool {
-	names, ok := strings.CutPrefix(s, memberPrefix)
-	return ok && !strings.Contains("."+names+".", "..")
+// isMember reports whether the source of a name is a path, and not a header.
+func isMember(s string) bool { return strings.HasPrefix(s, "$.") || strings.HasPrefix(s, "$[") }
+
+// source parses a field that names a header or a path. It accepts a malformed path, so that a stored channel with one
+// still loads, and leaves it to [Config.MalformedPath].
+func (p *parser) source(to *string, isHeader func(string) bool, what string) func(at string, raw []byte) {
+	return func(at string, raw []byte) {
+		p.text(to, func(s string) bool { return isMember(s) || isHeader(s) }, what)(at, raw)
+		if strings.HasPrefix(*to, "$") && !wellFormedPath.MatchString(*to) {
+			p.malformedPath = &ConfigError{at, "must lead to one field by names and array indexes, such as $.entry[0].id"}
+		}
+	}
 }
 
-var integer = regexp.MustCompile(`^-?[0-9]+$`)
+// MalformedPath returns an error if the configuration has a path that cannot match a field.
+func (c *Config) MalformedPath() *ConfigError { return c.malformedPath }
+
+// nameAt returns the value of a header or a path in a delivery, or "" if there is not exactly one.
+func (d *Delivery) nameAt(source string) string {
+	if isMember(source) {
+		name, _ := member(source).keyIn(d.event())
+		return name
+	}
+	if values := d.Header.Values(source); len(values) == 1 {
+		return strings.Trim(values[0], " \t")
+	}
+	return ""
+}
 
 // keyIn returns the value of the field at the path m in a JSON body, for use as a deduplication key or a
 // tenant. The value must be a string, or an integer, which is returned as its literal text.
@@ -27,7 +55,8 @@ func (m member) keyIn(body []byte) (string, error) {
 		return "", m.bad("is missing because the body is not valid JSON")
 	}
 	value := body
-	for name := range strings.SplitSeq(string(m)[len(memberPrefix):], ".") {
+	names := strings.TrimPrefix(indexesAsNames.Replace(string(m)), "$.")
+	for name := range strings.SplitSeq(names, ".") {
 		value = valueOf(value, name)
 	}
 	var key string
@@ -54,16 +83,22 @@ func (m member) bad(what string) error {
 	}
 }
 
-// valueOf returns the value of the named member of a JSON object, or nil if there is no such member. It
-// decodes one member at a time instead of building a map, because a body can have any number of members.
-func valueOf(object []byte, name string) (value []byte) {
-	d := json.NewDecoder(bytes.NewReader(object))
-	if first, _ := d.Token(); first != json.Delim('{') {
+// valueOf returns the member of a JSON object, or the element of an array, that has the given name or index. It returns
+// nil if there is none. It decodes one value at a time, because a body can have any number of them.
+func valueOf(container []byte, name string) (value []byte) {
+	d := json.NewDecoder(bytes.NewReader(container))
+	first, _ := d.Token()
+	if first != json.Delim('{') && first != json.Delim('[') {
 		return nil
 	}
 	var passed json.RawMessage
-	for d.More() {
-		this, _ := d.Token()
+	for index := 0; d.More(); index++ {
+		var this json.Token
+		if first == json.Delim('{') {
+			this, _ = d.Token()
+		} else {
+			this = strconv.Itoa(index)
+		}
 		_ = d.Decode(&passed) // the body has been validated
 		if this == name {     // the last duplicate wins, as it does in most JSON parsers
 			value = bytes.Clone(passed)

@@ -27,6 +27,8 @@ type parser struct {
 	err        error
 	references []secretUse // see [Config]
 
+	malformedPath *ConfigError // see [Config]
+
 	groupFrom map[*EnqueueStep]string // see [Config]
 }
 

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"hash"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,9 +14,11 @@ import (
 
 // signatureForm describes the webhooks of a provider. All header names are canonical.
 type signatureForm struct {
-	headers []string // headers that can hold the signature; the first one present is used
-	covered []string // headers that are signed along with the body
-	event   []string // headers that describe the event
+	headers []string      // headers that can hold the signature; the first one present is used
+	covered []string      // headers that are signed along with the body
+	event   []string      // headers that describe the event
+	keys    []string      // the headers or paths that can hold an event's id; the first one present is used
+	window  time.Duration // covers the provider's last retry
 	// read parses a signature. values[0] is the value of the signature header. It is followed by the value of
 	// each header that the covered field lists.
 	read          func(values []string) (s signed, ok bool)
@@ -23,15 +26,21 @@ type signatureForm struct {
 	encodedSecret bool             // the secret is whsec_ followed by base64
 	challenges    bool             // the provider may verify the endpoint with challengeHeader
 	handshake     func(d *Delivery) (response []byte, ok bool)
+	showsResponse bool   // the provider shows the response to a user
+	formField     string // the field that holds the event if the body is a form
 }
+
+const day = 24 * time.Hour
 
 var signatureForms = map[string]signatureForm{
 	"github": {
+		keys: []string{"X-Github-Delivery"}, window: 4 * day, formField: "payload",
 		headers: []string{"X-Hub-Signature-256"},
 		event:   []string{"X-Github-Event", "X-Github-Delivery", "X-Github-Hook-Id", "X-Github-Hook-Installation-Target-Type", "X-Github-Hook-Installation-Target-Id"},
 		read:    func(values []string) (signed, bool) { return oneCode(values[0], "sha256=", hex.DecodeString) },
 	},
 	"shopify": {
+		keys: []string{"X-Shopify-Webhook-Id", "Shopify-Webhook-Id"}, window: day,
 		headers: []string{"X-Shopify-Hmac-Sha256", "Shopify-Hmac-Sha256"},
 		event: []string{
 			"X-Shopify-Topic", "X-Shopify-Sub-Topic", "X-Shopify-Name", "X-Shopify-Shop-Domain", "X-Shopify-Api-Version",
@@ -43,19 +52,38 @@ var signatureForms = map[string]signatureForm{
 		read: func(values []string) (signed, bool) { return oneCode(values[0], "", base64.StdEncoding.DecodeString) },
 	},
 	"slack": {
+		keys: []string{"$.event_id"}, window: 2 * day, showsResponse: true,
 		headers: []string{"X-Slack-Signature"}, covered: []string{"X-Slack-Request-Timestamp"},
 		event: []string{"X-Slack-Retry-Num", "X-Slack-Retry-Reason"},
 		read:  readSlack, handshake: slackChallenge,
 	},
 	"standard-webhooks": {
+		keys: []string{"Webhook-Id"}, window: 4 * day,
 		headers: []string{"Webhook-Signature"}, covered: []string{"Webhook-Id", "Webhook-Timestamp"},
 		read: readStandard, encodedSecret: true, challenges: true,
 	},
-	"stripe": {headers: []string{"Stripe-Signature"}, read: readStripe},
+	"stripe": {
+		keys: []string{"$.id"}, window: 4 * day,
+		headers: []string{"Stripe-Signature"}, read: readStripe,
+	},
 	"svix": {
+		keys: []string{"Svix-Id"}, window: 4 * day,
 		headers: []string{"Svix-Signature"}, covered: []string{"Svix-Id", "Svix-Timestamp"},
 		read: readStandard, encodedSecret: true,
 	},
+}
+
+// eventIn returns the JSON that a delivery of this provider has wrapped in a form, or nil.
+func (f signatureForm) eventIn(d *Delivery) []byte {
+	isForm := strings.HasPrefix(d.Header.Get(contentType), "application/x-www-form-urlencoded")
+	if f.formField == "" || !isForm || d.Record != nil {
+		return nil
+	}
+	form, _ := url.ParseQuery(string(d.Body)) // A malformed field is left out.
+	if event := []byte(form.Get(f.formField)); json.Valid(event) {
+		return event
+	}
+	return nil
 }
 
 // forwarded returns the headers that a channel for this provider forwards by default.

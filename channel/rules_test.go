@@ -205,15 +205,19 @@ func TestRule2AnUncheckedSuccessIsStoredEvenIfARepeatFails(t *testing.T) {
 			r.store.fail("claim", 2)
 			r.ok(keyed(key))
 		}
-		told := make(chan struct{})
-		r.server = func(*http.Request) (int, string) {
-			r.server = func(*http.Request) (int, string) { return 200, "" }
-			go func() { r.catchUp(); close(told) }()
-			time.Sleep(time.Second)
-			r.refused(keyed("other"), 409, "duplicate")
-			return 500, ""
+		elsewhere := channel.Claim{Channel: "in", Key: fsm.FingerprintOf("repeated"), Owner: fsm.Owner{200}}
+		if _, err := r.store.Claim(t.Context(), elsewhere, channel.Terms{Window: time.Minute, Lapse: time.Minute}); err != nil {
+			t.Fatal(err)
 		}
-		r.refused(keyed("repeated"), 502, "step_failed")
+		told := make(chan struct{})
+		go func() { r.catchUp(); close(told) }()
+		time.Sleep(time.Second)
+		if d, _ := r.store.Claim(t.Context(), channel.Claim{Channel: "in", Key: fsm.FingerprintOf("other")}, channel.Terms{}); d.Verdict != channel.Duplicate {
+			t.Errorf("another key waits behind the repeated one: %+v", d)
+		}
+		if err := r.store.Release(t.Context(), elsewhere); err != nil { // The repeat at another node has failed.
+			t.Fatal(err)
+		}
 		<-told
 		r.refused(keyed("repeated"), 409, "duplicate")
 	})

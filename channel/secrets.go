@@ -28,13 +28,18 @@ func expand(text string, written func(secret string) string) (string, error) {
 		if !ok {
 			missing = name
 		}
-		return written(value)
+		return written(asText(value))
 	})
 	if missing != "" {
 		return "", fmt.Errorf("the variable %s is not set in this node's environment", missing)
 	}
 	return text, nil
 }
+
+// asText removes what an editor or a shell adds to a secret that comes from a file.
+func asText(value string) string { return strings.TrimSpace(fileMarks.Replace(value)) }
+
+var fileMarks = strings.NewReplacer("\ufeff", "", "\r\n", "\n", "\r", "\n")
 
 func asIs(secret string) string { return secret }
 

@@ -29,8 +29,12 @@ type Signature struct {
 	general *signatureForm // set for the form "hmac"
 }
 
+// form returns the zero form if s is nil.
 func (s *Signature) form() signatureForm {
-	if s.general != nil {
+	switch {
+	case s == nil:
+		return signatureForm{}
+	case s.general != nil:
 		return *s.general
 	}
 	return signatureForms[s.Form]

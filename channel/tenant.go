@@ -1,6 +1,7 @@
 package channel
 
 import (
+	"cmp"
 	"net/textproto"
 	"slices"
 	"strings"
@@ -10,14 +11,10 @@ import (
 
 const nameSources = "a path into the JSON body such as $.account, or the name of a header that holds no credential and does not start with Spooler-"
 
-// isNameSource reports whether s is a valid value for tenant_from or group_from, which name the header or the
-// JSON member of the body that holds a message's tenant or group. It excludes headers that hold credentials, because any
-// API key with the read scope can see those names. It also excludes the queue API's Spooler-
-// headers, because the API rejects a channel delivery that has one.
-func isNameSource(s string) bool {
-	if strings.HasPrefix(s, memberPrefix) {
-		return isMember(s)
-	}
+// isNameHeader reports whether tenant_from or group_from may name a header. It excludes headers that hold credentials,
+// because any API key with the read scope can see those names. It also excludes the queue API's Spooler- headers, because
+// the API rejects a channel delivery that has one.
+func isNameHeader(s string) bool {
 	name := textproto.CanonicalMIMEHeaderKey(s)
 	return isFieldName(s) && !slices.Contains(neverForwarded, name) && !isSignatureHeader(name) && !strings.HasPrefix(name, "Spooler-")
 }
@@ -45,14 +42,11 @@ func (c *Config) TenantHeaders() (names []string) {
 // tenantFor returns the tenant for the message that an enqueue step sends to a queue, or "" if the
 // delivery has no valid tenant. An invalid tenant is not an error, because tenants only affect fair
 // scheduling, which is not worth losing a message for.
-func (l *load) tenantFor(to *EnqueueStep) (tenant string) {
-	switch {
-	case l.group != "": // A message cannot have both a group and a tenant. Keep the group, because ordering matters more than fair scheduling.
-	case to.TenantMember != "":
-		tenant, _ = to.TenantMember.keyIn(l.delivery.Body)
-	case len(l.delivery.Header[to.TenantHeader]) == 1:
-		tenant = strings.Trim(l.delivery.Header[to.TenantHeader][0], " \t")
+func (l *load) tenantFor(to *EnqueueStep) string {
+	if l.group != "" { // A message cannot have both a group and a tenant, and ordering matters more than fair scheduling.
+		return ""
 	}
+	tenant := l.delivery.nameAt(cmp.Or(string(to.TenantMember), to.TenantHeader))
 	if !fsm.ValidTenant(tenant) {
 		return ""
 	}

@@ -55,7 +55,7 @@ func TestTenantFromIsValidated(t *testing.T) {
 			t.Errorf("%q: got %v, want an error at %s", source, err, path)
 		}
 	}
-	for _, source := range []string{"", "a b", "$.", "authorization", "Stripe-Signature", "spooler-tenant"} {
+	for _, source := range []string{"", "a b", "authorization", "Stripe-Signature", "spooler-tenant"} {
 		wantError(source, "", "$.steps[0].enqueue.tenant_from")
 	}
 	wantError("X-Account", grouped, "$.ingress.kafka.key_as_group")

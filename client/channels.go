@@ -56,20 +56,17 @@ type ChannelRejection struct {
 // ChannelKafka is the status of a channel's Kafka topics. The fields that end in Total count events on the
 // responding node since it loaded the channel. The other figures come from the brokers.
 type ChannelKafka struct {
-	TopicLag                *int64   `json:"topicLag"` // records that the consumer group has yet to commit; nil if unknown
-	UnreadPartitions        int      `json:"unreadPartitions"`
-	MissingTopics           []string `json:"missingTopics"`
-	ForbiddenTopics         []string `json:"forbiddenTopics,omitempty"` // topics that the Kafka user may not access
-	BrokersAway             int      `json:"brokersAway"`
-	DeadLettersTotal        int64    `json:"deadLettersTotal"`
-	DeadLetterFailuresTotal int64    `json:"deadLetterFailuresTotal"` // failed attempts to write a dead letter to Kafka
-	RebalancesTotal         int64    `json:"rebalancesTotal"`
-	// LostUpdatesTotal counts the records that were skipped as duplicates because an earlier record had the
-	// same Kafka key, although the two bodies differed.
-	LostUpdatesTotal    int64     `json:"lostUpdatesTotal"`
-	DeletedRecordsTotal int64     `json:"deletedRecordsTotal"` // records that Kafka deleted before the channel read them
-	LastError           string    `json:"lastError"`           // empty if no error has occurred
-	LastErrorAt         time.Time `json:"lastErrorAt"`
+	TopicLag                *int64    `json:"topicLag"` // records that the consumer group has yet to commit; nil if unknown
+	UnreadPartitions        int       `json:"unreadPartitions"`
+	MissingTopics           []string  `json:"missingTopics"`
+	ForbiddenTopics         []string  `json:"forbiddenTopics,omitempty"` // topics that the Kafka user may not access
+	BrokersAway             int       `json:"brokersAway"`
+	DeadLettersTotal        int64     `json:"deadLettersTotal"`
+	DeadLetterFailuresTotal int64     `json:"deadLetterFailuresTotal"` // failed attempts to write a dead letter to Kafka
+	RebalancesTotal         int64     `json:"rebalancesTotal"`
+	DeletedRecordsTotal     int64     `json:"deletedRecordsTotal"` // records that Kafka deleted before the channel read them
+	LastError               string    `json:"lastError"`           // empty if no error has occurred
+	LastErrorAt             time.Time `json:"lastErrorAt"`
 
 	ExactlyOnce       *bool       `json:"exactlyOnce,omitempty"`
 	AtLeastOnceReason string      `json:"atLeastOnceReason,omitempty"`

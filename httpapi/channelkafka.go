@@ -16,7 +16,6 @@ type kafkaJSON struct {
 	DeadLettersTotal        uint64   `json:"deadLettersTotal"`
 	DeadLetterFailuresTotal uint64   `json:"deadLetterFailuresTotal"`
 	RebalancesTotal         uint64   `json:"rebalancesTotal"`
-	LostUpdatesTotal        uint64   `json:"lostUpdatesTotal"`
 	DeletedRecordsTotal     uint64   `json:"deletedRecordsTotal"`
 	LastError               string   `json:"lastError,omitempty"`
 	LastErrorAt             string   `json:"lastErrorAt,omitempty"`
@@ -49,7 +48,7 @@ func jumpOf(j channel.KafkaJump) jumpJSON {
 func kafkaOf(s *channel.KafkaStatus) *kafkaJSON {
 	out := &kafkaJSON{
 		TopicLag: knownLag(s.TopicLag), UnreadPartitions: s.UnreadPartitions, MissingTopics: s.MissingTopics, BrokersAway: s.BrokersAway,
-		DeadLettersTotal: s.DeadLetters, DeadLetterFailuresTotal: s.DeadLetterFailures, RebalancesTotal: s.Rebalances, LostUpdatesTotal: s.LostUpdates,
+		DeadLettersTotal: s.DeadLetters, DeadLetterFailuresTotal: s.DeadLetterFailures, RebalancesTotal: s.Rebalances,
 		DeletedRecordsTotal: s.DeletedRecords, ForbiddenTopics: s.ForbiddenTopics, LastError: s.LastError,
 		ExactlyOnce: s.AtLeastOnce == "", AtLeastOnceReason: s.AtLeastOnce, WaitingPartitions: s.WaitingPartitions, JumpsTotal: s.Jumps,
 	}

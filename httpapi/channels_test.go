@@ -244,9 +244,8 @@ func TestAWebhookReachesAQueueWithItsHeaders(t *testing.T) {
 	t.Setenv("SPOOLRAFT_SECRET_HOOK", "It's a Secret to Everybody")
 	c := newChannelServer(t)
 	wantStatus(t, do(c, "PUT", testQueue, "{}"), 201)
-	// The first channel configuration stores its messages with ordinary sends. The second also deduplicates
-	// them by the X-GitHub-Delivery header.
-	for _, more := range []string{"", `"deduplication": {"header": "X-GitHub-Delivery"}, `} {
+	// With the first configuration, the delivery has no key and takes an ordinary send. The second has GitHub's key.
+	for _, more := range []string{`"deduplication": {"header": "Absent"}, `, ""} {
 		wantStatus(t, do(c, "PUT", testChannel, `{`+more+`"steps": [{"enqueue": {"queue": "orders"}}], "signature": {"form": "github", "secrets": ["${SPOOLRAFT_SECRET_HOOK}"]}}`), 200)
 		wantStatus(t, do(c, "POST", testDelivery+"?shop=1", "Hello, World!", "Content-Type", "application/json", "X-GitHub-Event", "push", "X-GitHub-Delivery", "1",
 			"X-Hub-Signature-256", "sha256=757107ea0eb2509fc211221cce984b8a37570b6d7586c22c46f4379c8b043e17"), 200)

@@ -3909,10 +3909,9 @@ components:
     ChannelDeduplication:
       type: object
       additionalProperties: true
-      required: [header]
       properties:
-        header: { type: string, description: "The request header that contains the deduplication key, or a field of a JSON body, such as `$.data.id`." }
-        window_secs: { type: integer, minimum: 1, maximum: 604800, default: 300 }
+        header: { type: string, description: "The request header that contains the deduplication key, or a field of a JSON body, such as `$.data[0].id`. It is required unless the signature names a provider." }
+        window_secs: { type: integer, minimum: 1, maximum: 604800, description: "The default is 300, or covers the last retry of the signature's provider." }
         connector: { $ref: "#/components/schemas/Name" }
         on_backend_error: { type: string, enum: [allow, deny], default: allow }
         required: { type: boolean, description: An HTTP delivery without the header gets 400. }
@@ -4009,7 +4008,7 @@ components:
         attempts: { type: integer, minimum: 1, maximum: 1000 }
         more_topics: { type: array, minItems: 1, maxItems: 100, items: { type: string, minLength: 1, maxLength: 249 }, description: Additional topics to read. }
         start: { type: string, enum: [oldest, newest], description: Where a new consumer group starts reading. }
-        use_record_key: { type: boolean, description: Whether to use the record's key if the deduplication header is missing. }
+        use_record_key: { type: boolean, description: "Without the deduplication header, a record is compared by its key and its value. With true, it is compared by its key alone, and with false, not at all." }
         tls: { $ref: "#/components/schemas/KafkaTLS" }
         sasl: { $ref: "#/components/schemas/KafkaSASL" }
         key_as_group: { type: boolean, default: false, description: A record's key becomes the group of its message. }
@@ -4122,7 +4121,7 @@ components:
       description: The status of the channel's Kafka topics. Lag comes from the brokers. Totals count on this node since it loaded the channel.
       type: object
       additionalProperties: true
-      required: [unreadPartitions, brokersAway, deadLettersTotal, deadLetterFailuresTotal, rebalancesTotal, lostUpdatesTotal]
+      required: [unreadPartitions, brokersAway, deadLettersTotal, deadLetterFailuresTotal, rebalancesTotal]
       properties:
         topicLag: { type: integer, format: int64, minimum: 0, description: "The number of records that the consumer group has not committed yet, on any node. Absent if unknown." }
         unreadPartitions: { $ref: "#/components/schemas/Count" }
@@ -4132,7 +4131,6 @@ components:
         deadLettersTotal: { $ref: "#/components/schemas/Count" }
         deadLetterFailuresTotal: { $ref: "#/components/schemas/Count" }
         rebalancesTotal: { $ref: "#/components/schemas/Count" }
-        lostUpdatesTotal: { type: integer, format: int64, minimum: 0, description: "Records that were skipped as duplicates by their record key, although their body was different." }
         deletedRecordsTotal: { type: integer, format: int64, minimum: 0, description: Records that Kafka deleted before the channel read them. }
         lastError: { type: string }
         lastErrorAt: { $ref: "#/components/schemas/Time" }

@@ -12,9 +12,12 @@ import (
 )
 
 // Check is called before a channel's configuration is stored. It returns a [*channel.ConfigError] if the
-// configuration contains a literal secret, or would stop a channel that works. A channel that is new or broken may
+// configuration contains a literal secret or a malformed path, or would stop a channel that works. A channel that is new or broken may
 // still lack what it depends on. It returns the error of a read if there is no leader.
 func (h *Host) Check(name string, config *channel.Config) error {
+	if malformed := config.MalformedPath(); malformed != nil {
+		return malformed
+	}
 	if err := h.checkWrittenSecret(name, config); err != nil {
 		return err
 	}

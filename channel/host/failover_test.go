@@ -135,8 +135,8 @@ func TestAReplicaIsPromotedUnderLoad(t *testing.T) {
 			tr.flow(t, 100)
 			primary.Kill()
 			killed, _ := tr.progress()
-			for range 2 {
-				if got, want := r.kind(r.deliver("in", "outage")), map[string]string{"deny": channel.KindStoreDown}[policy]; got != want {
+			for _, want := range map[string][]string{"allow": {"", channel.KindDuplicate}, "deny": {channel.KindStoreDown, channel.KindStoreDown}}[policy] {
+				if got := r.kind(r.deliver("in", "outage")); got != want {
 					t.Errorf("during the outage a delivery gives %q, want %q", got, want)
 				}
 			}
@@ -157,7 +157,7 @@ func TestAReplicaIsPromotedUnderLoad(t *testing.T) {
 			if err := r.deliver("in", "lost"); err != nil || tr.runsOf("lost") != 2 {
 				t.Errorf("a key that was not replicated gives %v after %d runs", err, tr.runsOf("lost"))
 			}
-			if want := map[string]int{"allow": 2}[policy]; tr.runsOf("outage") != want {
+			if want := map[string]int{"allow": 1}[policy]; tr.runsOf("outage") != want {
 				t.Errorf("a key that was delivered twice during the outage ran %d times, want %d", tr.runsOf("outage"), want)
 			}
 		})

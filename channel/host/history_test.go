@@ -300,6 +300,27 @@ func TestASuccessThatEveryStoreMissedIsSettledWhenTheQuorumReturns(t *testing.T)
 	})
 }
 
+func TestANodeWithoutAQuorumRefusesTheKeysThatItKnows(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := &rig{T: t, node: newNode(t, false), steps: twoEnqueues}
+		n := &isolatedNode{node: r.node}
+		r.startHost(n, nil)
+		r.useStore("allow", "")
+		r.expect("before", "")
+		elsewhere := channel.Claim{Channel: "in", Key: fsm.FingerprintOf("running"), Owner: fsm.Owner{1}}
+		if _, err := channel.NewReplicatedStore(r.node).Claim(t.Context(), elsewhere, channel.Terms{Window: time.Hour, Lapse: time.Minute}); err != nil {
+			t.Fatal(err)
+		}
+		n.isolated.Store(true)
+		r.expect("before", channel.KindDuplicate)
+		r.expect("running", channel.KindInFlight)
+		r.expect("during", "")
+		r.expect("during", channel.KindDuplicate)
+		time.Sleep(time.Minute) // This is virtual time.
+		r.expect("running", "")
+	})
+}
+
 func TestARetryLetsTheOwnerOfALapsedClaimSettleFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &rig{T: t, node: newNode(t, false), steps: twoEnqueues}

@@ -75,6 +75,8 @@ func (n *node) Read(_ context.Context, q fsm.Query) (fsm.Answer, error) {
 	return n.m.ImageAt(time.Now().UnixMilli()).Read(q), nil
 }
 
+func (n *node) ReadStale(ctx context.Context, q fsm.Query) (fsm.Answer, error) { return n.Read(ctx, q) }
+
 func (n *node) Documents(kind fsm.DocumentKind) ([]fsm.DocumentInfo, <-chan struct{}) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -377,7 +379,7 @@ func TestNoConfigurationCrashesANode(t *testing.T) {
 	redis := func(context.Context, string) (channel.RemoteStore, error) { panic("negative size") }
 	h := host.Start(host.Config{Node: n, Stores: map[string]channel.OpenStore{channel.BackendRedis: redis}, Logger: slog.New(slog.DiscardHandler), Kafka: kafka})
 	r := &rig{T: t, node: n, host: h}
-	r.put(fsm.ConnectorDocument, "store", `{"type": "cache", "backend": "redis", "url": "redis://h:1?pool_size=-1"}`)
+	r.put(fsm.ConnectorDocument, "store", `{"type": "cache", "backend": "redis", "url": "redis://h:1"}`)
 	steps := `"steps": [{"enqueue": {"queue": "q"}}]`
 	r.put(fsm.ChannelDocument, "keyed", `{"deduplication": {"header": "K", "connector": "store"}, `+steps+`}`)
 	for _, topic := range []string{"refused", "panics", "consumed"} {

@@ -46,8 +46,6 @@ var kafkaMetrics = []kafkaMetric{
 		func(s *channel.KafkaStatus) uint64 { return s.DeadLetterFailures }),
 	kafkaCounter("rebalances_total", "Rebalances of the channel's consumer group that this node took part in.",
 		func(s *channel.KafkaStatus) uint64 { return s.Rebalances }),
-	kafkaCounter("lost_updates_total", "Records skipped as duplicates of their record key although their value differed. These are probably lost updates.",
-		func(s *channel.KafkaStatus) uint64 { return s.LostUpdates }),
 	kafkaCounter("deleted_records_total", "Records that Kafka deleted before the channel read them, counted by the node that reads the partition.",
 		func(s *channel.KafkaStatus) uint64 { return s.DeletedRecords }),
 	kafkaCounter("jumps_total", "Times that this node repeated or skipped records of a partition, or may have. The channel's status has the offsets.",

@@ -75,6 +75,7 @@ func probeLookup(ctx context.Context, s channel.Store) error {
 // store, before it reserves the key there. The key of a processed delivery may be in a store that the
 // channel used earlier, or in the cluster's replicated state, which serves as a fallback.
 func (h *Host) otherStores(x *hosted) (others channel.OtherStores) {
+	others.Replica = h.lookUpInReplica
 	if x.config.Deduplication.Deny {
 		others.Confirmed = x.confirmed.Load
 		others.Cluster = func(ctx context.Context, c channel.Claim) (channel.Decision, error) {
@@ -103,15 +104,26 @@ func (h *Host) lookUpInCluster(ctx context.Context, x *hosted, c channel.Claim) 
 	case len(a.Documents) > 0:
 		x.confirmed.Store(a.Documents[0].Version)
 	}
+	return decisionOn(c, a.Claim), nil
+}
+
+// lookUpInReplica looks up a key in this node's copy of the replicated store, which needs no quorum.
+func (h *Host) lookUpInReplica(ctx context.Context, c channel.Claim) (channel.Decision, error) {
+	a, err := h.config.Node.ReadStale(ctx, fsm.Query{Kind: fsm.QueryClaim, Name: c.Channel, Key: c.Key})
+	return decisionOn(c, a.Claim), err
+}
+
+// decisionOn returns the decision on a claim, given the stored one for its key, or nil.
+func decisionOn(c channel.Claim, stored *fsm.ClaimInfo) channel.Decision {
 	switch {
-	case a.Claim == nil, a.Claim.Owner == c.Owner && !a.Claim.Settled:
-		return unclaimed, nil
-	case a.Claim.Settled:
-		return channel.Decision{Verdict: channel.Duplicate, Holder: a.Claim.Owner}, nil
-	case a.Claim.LapsesInMs > 0:
-		return channel.Decision{Verdict: channel.InFlight, Holder: a.Claim.Owner, RetryAfter: time.Duration(a.Claim.LapsesInMs) * time.Millisecond}, nil
+	case stored == nil, stored.Owner == c.Owner && !stored.Settled:
+		return unclaimed
+	case stored.Settled:
+		return channel.Decision{Verdict: channel.Duplicate, Holder: stored.Owner}
+	case stored.LapsesInMs > 0:
+		return channel.Decision{Verdict: channel.InFlight, Holder: stored.Owner, RetryAfter: time.Duration(stored.LapsesInMs) * time.Millisecond}
 	}
-	return channel.Decision{Verdict: channel.Claimed, Lapsed: true}, nil
+	return channel.Decision{Verdict: channel.Claimed, Lapsed: true}
 }
 
 // usesStoreOf reports whether the channel was loaded with the current store of a history. It was not if this

@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"context"
-	"hash/maphash"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -19,12 +18,11 @@ import (
 // ingress implements [channel.Ingress]. It runs one [session], which is one membership in the consumer
 // group, at a time.
 type ingress struct {
-	config  *channel.KafkaIngress
-	in      channel.Intake
-	timers  timers
-	turns   turns
-	status  status
-	updates *updates
+	config *channel.KafkaIngress
+	in     channel.Intake
+	timers timers
+	turns  turns
+	status status
 
 	memory  *memory      // shared with the node's other channels
 	holding atomic.Int64 // the channel's part of [pool.slow]
@@ -69,7 +67,7 @@ func Within(budget Budget) channel.StartKafka {
 }
 
 func start(config *channel.KafkaIngress, in channel.Intake, m *memory, t timers) (*ingress, error) {
-	i := &ingress{config: config, in: in, memory: m, timers: t, turns: newTurns(in.Concurrency), updates: &updates{seed: maphash.MakeSeed()}}
+	i := &ingress{config: config, in: in, memory: m, timers: t, turns: newTurns(in.Concurrency)}
 	i.beginning, i.begun = newTurns(1), map[string]bool{}
 	i.status.leftovers, i.status.stats = map[partitionID]leftover{}, channel.KafkaStatus{Lag: -1, TopicLag: -1}
 	secured, err := security(config, in)

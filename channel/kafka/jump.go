@@ -28,7 +28,6 @@ const (
 	causeTruncated    = "Kafka lost the end of the partition, and reuses its offsets for new records"
 	causeRestarted    = "Kafka's log ends before the position, so the partition is read from its beginning"
 	causeStranger     = "a group member that is not this channel holds the partition, and takes its records"
-	causeLostUpdate   = "its record key was a duplicate, although its value differed"
 )
 
 // jump is a departure from reading each record of a partition once. The zero value is none.

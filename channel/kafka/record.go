@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 	"crypto/sha256"
+	"encoding/hex"
 	"fmt"
 	"net/http"
 	"slices"
@@ -35,7 +36,6 @@ func (s *session) finish(r *run, err error) bool {
 	}
 	switch v := r.stalled.judge(err); {
 	case v == processed, v == duplicate:
-		s.noteUpdate(record, v == duplicate)
 		s.pass(r)
 		return true
 	case r.delivering.Err() != nil:
@@ -82,9 +82,8 @@ func (i *ingress) deliveries(cluster, group string, records ...*kgo.Record) []*c
 	source = slices.Grow(source, len("9223372036854775807"))
 	all, deliveries, origins := make([]*channel.Delivery, len(records)), make([]channel.Delivery, len(records)), make([]channel.Record, len(records))
 	for n, r := range records {
-		key, _ := i.keyOf(r)
 		identity := sha256.Sum256(strconv.AppendInt(source, r.Offset, 10))
-		origins[n] = channel.Record{Key: key, Owner: fsm.Owner(identity[:]), Offset: r.Offset, Topic: r.Topic}
+		origins[n] = channel.Record{Key: i.keyOf(r), Owner: fsm.Owner(identity[:]), Offset: r.Offset, Topic: r.Topic}
 		d := &deliveries[n]
 		d.Header, d.Body, d.Record = passedOn(r, i.in.ForwardHeaders), r.Value, &origins[n]
 		if i.config.KeyAsGroup {
@@ -99,19 +98,32 @@ func (i *ingress) deliveries(cluster, group string, records ...*kgo.Record) []*c
 	return all
 }
 
-// keyOf returns a record's idempotency key, or nil if it has none. The second result is true if the key
-// header is missing and the record's Kafka key is used instead.
-func (i *ingress) keyOf(r *kgo.Record) (key []byte, own bool) {
+// keyOf returns a record's idempotency key, or nil if it has none.
+func (i *ingress) keyOf(r *kgo.Record) []byte {
 	if i.in.KeyHeader == "" {
-		return nil, false
+		return nil
 	}
-	if value, ok := lastHeader(r, i.in.KeyHeader); ok {
-		return append([]byte{}, value...), false // a header without a value gives an empty key, which is not nil
+	value, hasHeader := lastHeader(r, i.in.KeyHeader)
+	switch {
+	case hasHeader:
+		return append([]byte{}, value...) // a header without a value gives an empty key, which is not nil
+	case len(r.Key) == 0, i.config.Fallback == channel.NoFallback:
+		return nil
+	case i.config.Fallback == channel.KeyAlone:
+		return r.Key
 	}
-	if len(r.Key) == 0 || i.config.HeaderOnly {
-		return nil, false
-	}
-	return r.Key, true
+	return digestOf(r)
+}
+
+// digestOf returns a hash of a record's key and value, as text that a step can pass on. It must never change, because
+// it is stored. It leaves out the topic, so that a dead letter has the digest of its record.
+func digestOf(r *kgo.Record) []byte {
+	hash := sha256.New()
+	isTombstone := r.Value == nil
+	hash.Write(fmt.Appendf(nil, "%t %d ", isTombstone, len(r.Key)))
+	hash.Write(r.Key)
+	hash.Write(r.Value)
+	return hex.AppendEncode(nil, hash.Sum(nil))
 }
 
 func lastHeader(r *kgo.Record, name string) (value []byte, ok bool) {

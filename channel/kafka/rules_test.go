@@ -39,8 +39,8 @@ func TestTheKeyIsTheLastKeyHeaderOrElseTheRecordKey(t *testing.T) {
 		{"no deduplication", "", kgo.Record{Headers: headers("", "h")}, "-"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			i := ingress{config: &channel.KafkaIngress{}, in: channel.Intake{KeyHeader: c.header}}
-			got, _ := i.keyOf(&c.record)
+			i := ingress{config: &channel.KafkaIngress{Fallback: channel.KeyAlone}, in: channel.Intake{KeyHeader: c.header}}
+			got := i.keyOf(&c.record)
 			if (got == nil) != (c.want == "-") || got != nil && string(got) != c.want {
 				t.Errorf("got %q, want %q", got, c.want)
 			}

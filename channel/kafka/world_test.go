@@ -62,6 +62,7 @@ func newTopic(t *testing.T, partitions int32, brokers []string) *world {
 	w := &world{T: t, memory: newMemory(noBudget{})}
 	w.topic = fmt.Sprintf("spoolraft-%d", time.Now().UnixNano())
 	w.config = &channel.KafkaIngress{Brokers: brokers, Topics: []string{w.topic}, Group: w.topic, Attempts: 3}
+	w.config.Fallback = channel.KeyAlone // Tests tell their deliveries apart by the keys.
 	var err error
 	w.client, err = kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchMaxBytes(2<<20),
 		kgo.UnknownTopicRetries(-1)) // a broker may learn late about a new topic

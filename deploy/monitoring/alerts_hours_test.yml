@@ -49,16 +49,15 @@ tests:
       - {expr: 'count by (channel) (ALERTS{alertstate="firing"})', eval_time: 38m, exp_samples: [{labels: '{channel="stuck"}', value: 1}, {labels: '{channel="growing"}', value: 1}]}
       - {expr: 'count by (channel) (ALERTS{alertstate="firing"})', eval_time: 55m, exp_samples: [{labels: '{channel="stuck"}', value: 1}, {labels: '{channel="growing"}', value: 1}]}
 
-  - name: Kafka dead letters and lost updates alert while they grow
+  - name: Kafka dead letters alert while they grow
     interval: 1m
     input_series:
       - {series: 'spoolraft_channel_kafka_dead_letters_total{job="spoolraft", instance="a", channel="growing"}', values: 0+4x60}
       - {series: 'spoolraft_channel_kafka_dead_letters_total{job="spoolraft", instance="a", channel="once"}', values: 3x60}
       - {series: 'spoolraft_channel_kafka_dead_letters_total{job="spoolraft", instance="a", channel="never"}', values: 0x60}
-      - {series: 'spoolraft_channel_kafka_lost_updates_total{job="spoolraft", instance="a", channel="updates"}', values: 0x30 1x30}
     promql_expr_test:
       - {expr: 'count by (channel) (ALERTS{alertstate="firing"})', eval_time: 5m, exp_samples: [{labels: '{channel="growing"}', value: 1}, {labels: '{channel="once"}', value: 1}]}
-      - {expr: 'count by (channel) (ALERTS{alertstate="firing"})', eval_time: 40m, exp_samples: [{labels: '{channel="growing"}', value: 1}, {labels: '{channel="updates"}', value: 1}]}
+      - {expr: 'count by (channel) (ALERTS{alertstate="firing"})', eval_time: 40m, exp_samples: [{labels: '{channel="growing"}', value: 1}]}
 
   - name: deleted Kafka records alert for an hour, even if the first scrape already counts them
     interval: 1m

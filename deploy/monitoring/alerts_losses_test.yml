@@ -67,7 +67,6 @@ tests:
   - name: records that go to another reader alert, but the jump after a crash does not
     interval: 1m
     input_series:
-      - {series: 'spoolraft_channel_kafka_lost_updates_total{job="spoolraft", instance="a", channel="shared"}', values: 0x45}
       - {series: 'spoolraft_channel_kafka_group_skips_total{job="spoolraft", instance="a", channel="shared"}', values: 0x20 1x24}
       - {series: 'spoolraft_channel_kafka_group_skips_total{job="spoolraft", instance="a", channel="crash"}', values: 0x45}
       - {series: 'spoolraft_channel_kafka_jumps_total{job="spoolraft", instance="a", channel="crash"}', values: 0x20 1x24}

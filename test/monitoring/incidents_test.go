@@ -107,7 +107,7 @@ func TestEveryAlertFires(t *testing.T) {
 		{"spoolraft-channels", parts.StartClusterOf(t, binary, 1), breakChannels,
 			[]string{"SpoolraftChannelQuarantined", "SpoolraftChannelDegraded", "SpoolraftChannelKeysAtRisk", "SpoolraftChannelTopicUnread",
 				"SpoolraftChannelPartitionWaiting", "SpoolraftChannelRecordsDeleted",
-				"SpoolraftChannelDeadLetters", "SpoolraftChannelRecordsSkipped", "SpoolraftChannelLagNotShrinking"}},
+				"SpoolraftChannelDeadLetters", "SpoolraftChannelLagNotShrinking"}},
 		{"spoolraft-webhooks", parts.StartClusterOf(t, binary, 1), rejectWebhooks, []string{"SpoolraftChannelRejecting"}},
 		{"spoolraft-schedules", parts.StartClusterOf(t, binary, 1), blockSchedule, []string{"SpoolraftScheduleBlocked"}},
 	}

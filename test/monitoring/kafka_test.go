@@ -10,7 +10,7 @@ import (
 	"github.com/spoolraft/spoolraft/client"
 )
 
-// readFaultyTopic starts a channel that loses one update of an order, and makes a dead letter of another.
+// readFaultyTopic starts a channel that makes a dead letter of an update of an order.
 func readFaultyTopic(t *testing.T, c *client.Client) {
 	kafka, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "changes"))
 	must(t, err)

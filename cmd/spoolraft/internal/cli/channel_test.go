@@ -20,7 +20,7 @@ func TestChannelOutput(t *testing.T) {
 			`"exactlyOnce":true,"waitingPartitions":2,"jumpsTotal":3,"jumps":[` +
 			`{"at":"2026-01-02T03:04:05Z","topic":"payments","partition":1,"effect":"skipped","firstOffset":5,"lastOffset":9,"cause":"the group was reset"},` +
 			`{"at":"2026-01-02T03:04:05Z","topic":"payments","partition":2,"effect":"uncertain","firstOffset":0,"cause":"the topic was recreated"}],` +
-			`"rebalancesTotal":4,"lostUpdatesTotal":5,"lastError":"Kafka does not answer: EOF","lastErrorAt":"2026-01-02T03:04:05.678Z"}}`
+			`"rebalancesTotal":4,"lastError":"Kafka does not answer: EOF","lastErrorAt":"2026-01-02T03:04:05.678Z"}}`
 	)
 	tests := []struct{ name, args, stdin, body string }{
 		{"channel-put", "channel put payments", `{"steps":[]}`, channelJSON},

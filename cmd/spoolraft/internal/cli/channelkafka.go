@@ -30,7 +30,7 @@ func kafkaRows(k *client.ChannelKafka) (rows [][]string) {
 	}{
 		{"Partitions unread", int64(k.UnreadPartitions)}, {"Brokers away", int64(k.BrokersAway)},
 		{"Dead letters", k.DeadLettersTotal}, {"Dead letters refused", k.DeadLetterFailuresTotal},
-		{"Updates lost, probably", k.LostUpdatesTotal}, {"Records deleted unread", k.DeletedRecordsTotal},
+		{"Records deleted unread", k.DeletedRecordsTotal},
 	} {
 		if row.value > 0 {
 			rows = append(rows, []string{row.name, count(row.value)})

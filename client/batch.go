@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -55,6 +56,7 @@ func (c *Client) sendBatch(ctx context.Context, path string, messages []Message)
 		}
 	}
 	outcomes, err := c.runBatch(ctx, len(messages), batch{
+		stores: true,
 		size: func(i int) int {
 			return len(messages[i].Payload) + attributesSize(messages[i].Attributes) + len(messages[i].Provenance)
 		},
@@ -69,7 +71,7 @@ func (c *Client) sendBatch(ctx context.Context, path string, messages []Message)
 				sort, encode = batchImports, (*Message).appendWithProvenance
 			}
 			body := appendBatch(nil, sort, items, func(b []byte, i int) []byte { return encode(&messages[i], b) })
-			return batchCall(path, q, body)
+			return batchCall(path, maps.Clone(q), body)
 		},
 	})
 	for i, o := range outcomes {
@@ -77,7 +79,7 @@ func (c *Client) sendBatch(ctx context.Context, path string, messages []Message)
 			results[i].Err = o.err
 			continue
 		}
-		results[i].Sent = Sent{ID: o.id, Duplicate: o.status == http.StatusOK, Handle: o.handle, Attempts: o.attempts}
+		results[i].Sent = Sent{ID: o.id, Duplicate: messages[i].isDuplicate(o.status), Handle: o.handle, Attempts: o.attempts}
 	}
 	return results, err
 }
@@ -132,6 +134,10 @@ type batch struct {
 	effect func(i int) effect
 	group  func(i int) string // returns "" for an item without a group
 	call   func(items []int) call
+	stores bool // whether the items are messages
+
+	send  *sendCall // the call of the current part, if the items are messages
+	first int       // the first item of that part
 
 	failedGroups map[string]bool // groups with an item that failed and will not be retried
 }
@@ -185,8 +191,15 @@ func (c *Client) runPart(ctx context.Context, b batch, items []int, outcomes []i
 	for _, i := range items {
 		outcomes[i].err = errNotSent
 	}
+	if b.stores {
+		b.send = c.beginSend(!slices.ContainsFunc(items, func(i int) bool { return b.effect(i) == everyTime }))
+		b.first = items[0]
+		defer b.send.end()
+	}
 	items = b.withoutFailedGroups(items, outcomes)
-	for p := c.newPace(); len(items) > 0; {
+	p := c.newPace()
+	p.send = b.send
+	for len(items) > 0 {
 		limit := maxBatchBytes
 		if p.attempts > 1 { // The request may have been too large for the link.
 			limit = c.batchBytes.get()
@@ -210,7 +223,7 @@ func (c *Client) runPart(ctx context.Context, b batch, items []int, outcomes []i
 			outcomes[i].record(o.err, p)
 			switch {
 			case b.failedGroups[b.group(i)]:
-			case c.again(o.err, b.effect(i)):
+			case c.again(o.err, b.effect(i), b.send):
 				repeat, last = append(repeat, i), o.err
 			case o.err.Kind == PredecessorFailed && last != nil: // retry the item together with its failed predecessor
 				repeat = append(repeat, i)
@@ -276,6 +289,12 @@ func (b *batch) part(items []int, limit int, proxy *proxyLimit) (_ []int, bytes 
 // attemptBatch makes one attempt. If the request fails as a whole, so does each of its items.
 func (c *Client) attemptBatch(ctx context.Context, p *pace, b batch, items []int) (outcomes []itemOutcome, whole *Error) {
 	k := b.call(items)
+	if b.send != nil {
+		k.send = b.send
+		for _, i := range items {
+			k.items = append(k.items, i-b.first)
+		}
+	}
 	if !slices.ContainsFunc(items, func(i int) bool { return b.effect(i) == everyTime }) {
 		k.effect = once // Every item is idempotent, so the request is too. If the leader hangs, the client can then safely abandon the request early and retry it at another node.
 	}
@@ -287,11 +306,13 @@ func (c *Client) attemptBatch(ctx context.Context, p *pace, b batch, items []int
 		return ok && len(outcomes) == len(items)
 	}
 	if _, whole = c.attempt(ctx, p, k); whole != nil {
+		b.send.noteFailure(whole)
 		return slices.Repeat([]itemOutcome{{err: whole}}, len(items)), whole
 	}
 	for _, o := range outcomes {
 		if o.err != nil {
 			o.err.repeatable = k.query.Has(paramRepeatable)
+			b.send.noteFailure(o.err)
 		}
 	}
 	return outcomes, nil

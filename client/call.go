@@ -46,8 +46,12 @@ type call struct {
 	buffered time.Duration   // see [Client.watchUpload]
 	retrying context.Context // If retrying is set, its cancellation stops retries but not an attempt in flight.
 
+	patient      bool   // whether the request must not be abandoned early, although it is safe to repeat
 	receivesFrom string // the queue of a receive whose leases are renewed while its response arrives
 	ownRateWait  bool   // the caller handles rate limits itself, so [Client.do] does not retry after RateLimited
+
+	send  *sendCall // set if the request stores messages and is to be named
+	items []int     // the positions of a batch's messages in that call
 
 	// read decodes a 2xx response. It reports false if the response is not a valid API
 	// response, such as a page from a proxy.
@@ -82,15 +86,18 @@ func (c *Client) inSpool(path string) string {
 // do so.
 func (c *Client) do(ctx context.Context, k call) (*response, error) {
 	var attempts attemptLog
-	for p := c.newPace(); ; {
+	p := c.newPace()
+	p.send = k.send
+	for {
 		a, err := c.attempt(ctx, p, k)
 		if err == nil {
 			a.attempts = p.attempts
 			return a, nil
 		}
 		attempts.record(err, p)
+		k.send.noteFailure(err)
 		callerHandles := k.ownRateWait && err.Kind == RateLimited
-		if !c.again(err, k.effect) || callerHandles || !p.next(cmp.Or(k.retrying, ctx), err) {
+		if !c.again(err, k.effect, k.send) || callerHandles || !p.next(cmp.Or(k.retrying, ctx), err) {
 			if err.Kind == DedupClaimed {
 				err.lease = k.header.Get(headerLease)
 			}
@@ -132,9 +139,11 @@ func (l *attemptLog) record(e *Error, p *pace) {
 	}
 }
 
-// again reports whether to retry a request with the given effect after the error e.
-func (c *Client) again(e *Error, of effect) bool {
-	return e.retriable() && (e.Outcome != Unknown || of != everyTime && c.config.RetryFor > 0)
+// again reports whether to retry a request after the error e. The argument send may be nil.
+func (c *Client) again(e *Error, of effect, send *sendCall) bool {
+	idempotent := of != everyTime || send.isNamed()
+	safe := e.Outcome != Unknown || idempotent && c.config.RetryFor > 0
+	return e.retriable() && safe || send.mayRestart(e)
 }
 
 func gaveUp(e *Error, attempts int, unknown bool) *Error {
@@ -155,18 +164,22 @@ const (
 
 // pace schedules the attempts of one request.
 type pace struct {
-	c        *Client
-	start    time.Time
-	timeout  time.Duration // timeout of the next attempt
-	pause    time.Duration
-	attempts int
+	c         *Client
+	start     time.Time
+	restarted bool          // whether start has been moved
+	due       time.Time     // when the latest attempt was due
+	timeout   time.Duration // timeout of the next attempt
+	pause     time.Duration
+	attempts  int
 	// shortcut is set if the first attempt went directly to the leader. That attempt does not count as
 	// part of a round over the nodes.
 	shortcut bool
+	send     *sendCall // nil unless the request stores messages
 }
 
 func (c *Client) newPace() *pace {
-	return &pace{c: c, start: time.Now(), timeout: min(c.firstTimeout, c.config.StallTimeout), pause: firstPause, attempts: 1}
+	now := time.Now()
+	return &pace{c: c, start: now, due: now, timeout: min(c.firstTimeout, c.config.StallTimeout), pause: firstPause, attempts: 1}
 }
 
 // next waits until the next attempt is due, and reports false if the client must give up instead. A round
@@ -185,8 +198,12 @@ func (p *pace) next(ctx context.Context, e *Error) bool {
 			p.timeout = min(2*p.timeout, p.c.config.StallTimeout)
 		}
 	}
+	if usedAllTime := time.Since(p.due) > p.c.config.RetryFor; usedAllTime && !p.restarted && p.send.needsNoWindow() {
+		p.start = time.Now() // One silent node must leave time for a retry.
+		p.restarted = true
+	}
 	over := time.Since(p.start)+wait > p.c.config.RetryFor
-	if p.c.config.RetryFor < 0 {
+	if unreachable := p.c.config.FailIfUnreachable && !p.c.connected.Load(); unreachable || p.c.config.RetryFor < 0 {
 		over = !untried
 	}
 	if over || ctx.Err() != nil {
@@ -196,6 +213,7 @@ func (p *pace) next(ctx context.Context, e *Error) bool {
 		notify(ctx, "OnRetry", func() { p.c.config.OnRetry(e) })
 	}
 	p.attempts++
+	p.due = time.Now().Add(wait)
 	return sleep(ctx, wait)
 }
 
@@ -213,7 +231,9 @@ func busy(status int) bool {
 }
 
 // shouldFailOver reports whether a request that failed with e might succeed on another node.
-func shouldFailOver(e *Error) bool { return e.Status == 0 || e.Status >= 500 || e.foreign }
+func shouldFailOver(e *Error) bool {
+	return e.Status == 0 || e.Status >= 500 || e.foreign || e.Kind == CallForgotten // A node that is far behind issues old tickets.
+}
 
 func sleep(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)
@@ -231,6 +251,11 @@ func (c *Client) attempt(ctx context.Context, p *pace, k call) (*response, *Erro
 	if strings.HasPrefix(k.path, faultsPath) {
 		c.shortcut.stop() // Stop routing requests to the leader, because fault rules apply only on the node that received them.
 	}
+	if k.send != nil {
+		if err := c.nameAttempt(ctx, p, &k); err != nil {
+			return nil, err
+		}
+	}
 	node := c.node.Load()
 	current := c.nodes[int(node)%len(c.nodes)]
 	address, timeout := current, p.timeout
@@ -247,6 +272,9 @@ func (c *Client) attempt(ctx context.Context, p *pace, k call) (*response, *Erro
 		trip = c.open
 	}
 	a, err := trip(ctx, address, k)
+	if err == nil || !err.unconnected {
+		c.connected.Store(true)
+	}
 	switch {
 	case err == nil || err.Status != 0 && !err.foreign:
 		c.reachedCluster.Store(true)
@@ -255,6 +283,9 @@ func (c *Client) attempt(ctx context.Context, p *pace, k call) (*response, *Erro
 		// unrelated server rather than to a proxy in front of the cluster, and retrying would not help.
 		err.final = true
 		err.Message += " Check the API address."
+	}
+	if k.send != nil {
+		c.noteTicket(a, err)
 	}
 	if err != nil {
 		err.repeatable = k.query.Has(paramRepeatable)

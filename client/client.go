@@ -43,11 +43,15 @@ type Config struct {
 	// StallTimeout ends an attempt that makes no progress for this long, not counting the wait of a receive.
 	// Zero selects Timeout, or DefaultTimeout if that is zero too.
 	StallTimeout time.Duration
-	// RetryFor is how long temporary failures are retried. No attempt starts after this time has passed.
-	// RetryFor plus one attempt must be shorter than the deduplication window of the queues you send to, or a late
-	// retry could store a message twice. Zero selects DefaultRetryFor. A negative value turns retries off,
-	// except that a request which certainly had no effect is tried once at each node.
+	// RetryFor is how long temporary failures are retried. No attempt starts after this time has passed, except that
+	// it begins anew, once, if a single attempt of a send without a key outlasts it. RetryFor plus one attempt should be
+	// shorter than the deduplication window of the queues you send to, because the retry of a send with a key relies
+	// on that window if the cluster cannot recognize the call. Zero selects DefaultRetryFor. A negative value turns
+	// retries off, except that a request which certainly had no effect is tried once at each node.
 	RetryFor time.Duration
+	// FailIfUnreachable ends the retries after one attempt at each node, as long as no node has ever accepted a
+	// connection from this client. An interactive program can then report a wrong address at once.
+	FailIfUnreachable bool
 	// OnRetry, if set, is called before each retry. If it panics, the client logs that and continues.
 	OnRetry func(*Error)
 	// OnWarning is called once for each distinct warning that comes with a successful response, for example
@@ -85,10 +89,12 @@ type Client struct {
 // clusterState is what a client has learned about its cluster.
 type clusterState struct {
 	node           atomic.Uint32 // index of the node for the next request, modulo the number of nodes
+	connected      atomic.Bool   // whether any address has accepted a connection
 	reachedCluster atomic.Bool   // whether any node of the cluster has responded
 	shortcut       shortcut
 	batchBytes     *batchLimit // for the payloads of one request
 	proxyLimit     proxyLimit
+	sessions       sessions
 	kept           sync.Map // the *keptLease of each lease token that a consumer holds
 	runs           sync.Map // the set of each running *consumerRun; a Consumer has no state, so that programs can copy it
 	warned         sync.Map // the set of warnings that have been reported

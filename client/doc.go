@@ -2,10 +2,9 @@
 //
 // It keeps these promises, whatever fails between the program and the cluster:
 //
-//   - A message with a deduplication key is retried with that key until its outcome is known, and is
-//     stored once.
-//   - A request that could take effect twice, such as a send without a key, is retried only if it
-//     certainly had no effect.
+//   - A send, a publish or a batch is retried until its outcome is known, and stores its messages once. That
+//     needs no deduplication key, unless the cluster has not finished its upgrade from 0.10.0.
+//   - A request that could take effect twice is retried only if it certainly had no effect.
 //   - A retried receive returns the same leases, and a retried settlement (such as an ack or a nack)
 //     reports the original result.
 //   - Every error says whether the requested change may have taken effect: see [Outcome].

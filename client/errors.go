@@ -118,12 +118,14 @@ type Error struct {
 	Details    Details
 	RetryAfter time.Duration // 0 if the server did not suggest a delay
 
-	cause   error // the underlying error, if no response arrived
-	final   bool  // whether retrying is pointless, because the request or the address is invalid
-	foreign bool  // whether the response came from something other than a node
+	cause       error // the underlying error, if no response arrived
+	final       bool  // whether retrying is pointless, because the request or the address is invalid
+	unconnected bool  // whether the attempt got no connection
+	foreign     bool  // whether the response came from something other than a node
 
 	repeatable bool   // whether the request asked the server to remember its result, so that a retry gets the same one
 	lease      string // for DedupClaimed: the lease that was not acked
+	ticket     string // for CallForgotten: the ticket for a new call, if the node has one
 }
 
 // Details holds the additional fields of certain error kinds.
@@ -202,6 +204,7 @@ func responseError(a *response, change bool) *Error {
 		return e
 	}
 	e.Kind, e.Message, e.Details = body.Kind, body.Message, body.Details
+	e.ticket = a.header.Get(headerTicket)
 	return e
 }
 
@@ -263,6 +266,7 @@ func lost(err error, connected, change bool) *Error {
 	e := &Error{Outcome: Failed, cause: err, Message: fmt.Sprintf("The connection was lost before the response arrived: %s.", reason(err))}
 	switch {
 	case !connected:
+		e.unconnected = true
 		e.Message = fmt.Sprintf("The server could not be reached, so nothing happened: %s.", reason(err))
 		if errors.As(err, new(*tls.CertificateVerificationError)) {
 			e.Message = fmt.Sprintf("The server's certificate was rejected, so nothing happened: %s.", reason(err))

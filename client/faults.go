@@ -31,7 +31,8 @@ type FaultRule struct {
 	LongestWaitMs   int64  `json:"longestWaitMs,omitempty"` // the longest injected delay that a sender waited through without disconnecting or retrying
 	Ended           bool   `json:"ended,omitempty"`         // see [Client.EndFault]
 	Keyed           uint64 `json:"keyed,omitempty"`         // sends that got the fault, and had a deduplication key for every message
-	Keyless         uint64 `json:"keyless,omitempty"`       // native sends that got the fault, and lacked a key
+	Named           uint64 `json:"named,omitempty"`         // sends that got the fault, and lacked a key but named their call
+	Keyless         uint64 `json:"keyless,omitempty"`       // native sends that got the fault, and had neither a key nor a name
 }
 
 // FaultState is the state of fault injection on a server that was started with --faults.

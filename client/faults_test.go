@@ -2,7 +2,6 @@ package client_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"testing"
@@ -103,15 +102,14 @@ func wantOnce(t *testing.T, c *client.Client, queue string, count int) {
 	}
 }
 
-// If the response to a send without a key is lost, the message is stored and the client does
-// not send it again.
-func TestSendWithoutKeyIsNotRetried(t *testing.T) {
+// If the response to a send without a key is lost, the client sends it again, and it is stored once.
+func TestSendWithoutKeyIsStoredOnce(t *testing.T) {
 	t.Parallel()
 	c := newClient(t)
 	queue := newQueue(t, c, client.Settings{})
 	fault(t, c, client.FaultRule{Fault: "drop", Queue: queue, Operation: "send", Count: 1})
-	if _, err := c.Send(t.Context(), queue, client.Message{Payload: []byte("x")}); !errors.Is(err, client.Unknown) {
-		t.Errorf("the lost answer became %v", err)
+	if sent, err := c.Send(t.Context(), queue, client.Message{Payload: []byte("x")}); err != nil || sent.Attempts != 2 || sent.Duplicate {
+		t.Errorf("the lost answer became %+v and %v", sent, err)
 	}
 	wantOnce(t, c, queue, 1)
 }

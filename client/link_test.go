@@ -54,6 +54,7 @@ func (n *slowNode) client(t *testing.T, timeout time.Duration) *Client {
 	if err != nil {
 		t.Fatal(err)
 	}
+	c.sessions.notBefore = time.Now().Add(time.Hour) // These nodes issue no tickets.
 	return c
 }
 

@@ -135,11 +135,14 @@ func fault(t testing.TB, c *client.Client, rule client.FaultRule) string {
 }
 
 // scriptedServer starts a server that uses the handlers in order and then repeats the last one. It
-// also counts the requests.
+// also counts the requests. It has no tickets, and neither counts nor scripts the request for one.
 func scriptedServer(t testing.TB, all ...http.HandlerFunc) (address string, calls *atomic.Int32) {
 	t.Helper()
 	calls = new(atomic.Int32)
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodGet && r.URL.Path == "/v1/features" {
+			return
+		}
 		all[min(int(calls.Add(1)), len(all))-1](w, r)
 	}))
 	t.Cleanup(s.Close)

@@ -62,8 +62,8 @@ type Message struct {
 
 	// Key is the deduplication key: within its deduplication window, a queue stores only one
 	// message per key. It may be any text without control characters. Derive it from the message's
-	// identity, or generate it before the first attempt and save it with the work. Without a
-	// key, a send with an unknown outcome is not retried.
+	// identity, or generate it before the first attempt and save it with the work. The client's own
+	// retries need no key. A key also protects against a program that repeats the call.
 	Key string
 	// KeyHash is an alternative to Key: the first 16 bytes of the key's SHA-256, in hex.
 	KeyHash string
@@ -142,21 +142,25 @@ func (m *Message) effect() effect {
 	return everyTime
 }
 
+// isDuplicate reports whether the status of a success means that the message's key was known. A message without a key
+// can only have been stored by its own call.
+func (m *Message) isDuplicate(status int) bool { return status == http.StatusOK && m.effect() == once }
+
 // Sent is the result of a successful send or publish.
 type Sent struct {
 	ID        string // the message id, or the publish id
-	Duplicate bool   // whether an earlier request or attempt already stored the message
-	Handle    string // a token that identifies the message without leasing it; set if requested and not a duplicate
+	Duplicate bool   // whether an earlier request or attempt already stored a message with this key
+	Handle    string // a token that identifies the message without leasing it; set if requested, unless the key was a duplicate
 	Attempts  int
 
 	// Copies is the number of queues that a publish reached, which may be 0. It is nil if the server did not
-	// report the number, which is the case for a duplicate and for a message in a batch. It is also nil for a
+	// report the number, which is the case if it was stored earlier, and for a message in a batch. It is also nil for a
 	// single message whose attributes exceed 2 KiB, because the client sends such a message as a batch.
 	Copies *int
 }
 
-// Send stores a message. If the message has a key, Send retries until the outcome is known or
-// [Config.RetryFor] has passed.
+// Send stores a message once. It retries until the outcome is known or [Config.RetryFor] has passed. Until a
+// cluster's upgrade from 0.10.0 is finished, only a message with a key is retried after an unknown outcome.
 func (c *Client) Send(ctx context.Context, queue string, m Message) (Sent, error) {
 	return c.wrapSend(ctx, operationSend, queue, m, func(ctx context.Context, m Message) (Sent, error) {
 		return c.send(ctx, c.queuePath(queue)+"/send", m)
@@ -167,6 +171,8 @@ func (c *Client) Send(ctx context.Context, queue string, m Message) (Sent, error
 func (c *Client) send(ctx context.Context, path string, m Message) (Sent, error) {
 	k := m.call(path)
 	if len(k.header.Get(headerAttributes)) <= maxAttributesHeader && len(m.Provenance) == 0 {
+		k.send = c.beginSend(k.effect == once)
+		defer k.send.end()
 		return c.post(ctx, k, m)
 	}
 	results, err := c.sendBatch(ctx, path+"-batch", []Message{m})
@@ -248,7 +254,7 @@ func (c *Client) post(ctx context.Context, k call, m Message) (Sent, error) {
 	if err != nil {
 		return Sent{}, err
 	}
-	sent := Sent{ID: a.header.Get(headerID), Duplicate: a.status == http.StatusOK, Handle: a.header.Get(headerHandle), Attempts: a.attempts}
+	sent := Sent{ID: a.header.Get(headerID), Duplicate: m.isDuplicate(a.status), Handle: a.header.Get(headerHandle), Attempts: a.attempts}
 	if copies, err := strconv.Atoi(a.header.Get(headerCopies)); err == nil {
 		sent.Copies = &copies
 	}

@@ -50,7 +50,7 @@ func (q *settler) settle(ctx context.Context, c *Client, s Settle) error {
 	p := c.newPace()
 	for err := q.share(p, s); err != nil; err = c.attemptSettles(ctx, p, []Settle{s})[0].err {
 		attempts.record(err, p)
-		if !c.again(err, once) || !p.next(ctx, err) {
+		if !c.again(err, once, nil) || !p.next(ctx, err) {
 			return gaveUp(err, p.attempts, attempts.unknown)
 		}
 	}

@@ -56,6 +56,7 @@ func (s *scriptedNodes) client(t *testing.T, config Config) *Client {
 	if err != nil {
 		t.Fatal(err)
 	}
+	c.sessions.notBefore = time.Now().Add(time.Hour) // These nodes issue no tickets.
 	return c
 }
 

@@ -81,8 +81,8 @@ func TestPublishSurvivesLostResponses(t *testing.T) {
 	s.wantTotals(4, 1)
 
 	s.fault(client.FaultRule{Fault: "drop", Operation: "publish", Count: 1})
-	if _, err := s.Publish(ctx, "t", client.Message{}); !errors.Is(err, client.Unknown) {
-		t.Errorf("a publish without a key ended with %v", err)
+	if sent, err := s.Publish(ctx, "t", client.Message{}); err != nil || sent.Attempts != 2 {
+		t.Errorf("a publish without a key returned %+v, %v", sent, err)
 	}
 	s.wantTotals(5, 1)
 }

@@ -55,7 +55,7 @@ type expendableKey struct{}
 func (c *Client) isExpendable(k call) bool {
 	strandsLeases := k.receivesFrom != "" && !k.query.Has(paramReceiveKey)
 	safe := k.effect != everyTime && !strandsLeases
-	return safe && len(k.body) <= largeBody && c.config.RetryFor > 0
+	return safe && !k.patient && len(k.body) <= largeBody && c.config.RetryFor > 0
 }
 
 // RoundTrip implements [http.RoundTripper].

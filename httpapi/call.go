@@ -2,12 +2,14 @@ package httpapi
 
 import (
 	"cmp"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/input"
@@ -20,7 +22,13 @@ const (
 	headerTicket = "Spoolraft-Ticket"
 )
 
-const maxCallNameBytes = 128
+const (
+	maxCallNameBytes = 128
+
+	// preferTicket is the value of the Prefer header with which a client asks for [request.awaitTicket].
+	preferTicket           = "wait-for-ticket"
+	replayWait, replayPoll = 500 * time.Millisecond, 10 * time.Millisecond
+)
 
 // namedCall is the call that a request belongs to. The zero value stands for none.
 type namedCall struct {
@@ -46,6 +54,27 @@ func (c *request) issueTicket() bool {
 		c.set(headerTicket, strconv.FormatUint(ticket.Cluster^c.ticketMask(), 16)+"-"+strconv.FormatUint(ticket.Calls, 16))
 	}
 	return ok
+}
+
+// awaitTicket keeps a node that has just started from denying a ticket only because it has not replayed its log. It fails
+// only without a leader, when a send would fail too. A node that stays behind can still forward sends, so it waits briefly.
+func (c *request) awaitTicket() *problem {
+	mayBeBehind := func() bool {
+		_, ok := c.s.broker.Ticket()
+		return !ok && c.s.broker.Ready() != nil
+	}
+	if !mayBeBehind() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(c.r.Context(), brokerTimeout)
+	defer cancel()
+	if _, err := c.s.broker.Read(ctx, fsm.Query{Kind: fsm.QueryDocument, Document: fsm.ChannelDocument}); err != nil {
+		return unreadable(err)
+	}
+	for began := time.Now(); mayBeBehind() && time.Since(began) < replayWait; {
+		time.Sleep(replayPoll)
+	}
+	return nil
 }
 
 // ticketMask makes a ticket valid only with the API key that got it. A repeat with another key would otherwise be a new call.

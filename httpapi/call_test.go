@@ -1,11 +1,14 @@
 package httpapi
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
 )
@@ -125,6 +128,51 @@ func TestAHeldUpgradeProtectsNoCall(t *testing.T) {
 		t.Errorf("the node issued the ticket %s", ticket)
 	}
 	wantStatus(t, do(s, "POST", testQueue+"/send", ""), 201)
+}
+
+// restartedBroker is a node that has replayed its log at a certain time.
+type restartedBroker struct {
+	*localBroker
+	replayed time.Time
+	noLeader error
+}
+
+func (b restartedBroker) Ticket() (fsm.Ticket, bool) { return fsm.Ticket{}, b.Ready() == nil }
+
+func (b restartedBroker) Ready() error {
+	if time.Now().Before(b.replayed) {
+		return fsm.ErrNoLeader
+	}
+	return nil
+}
+
+func (b restartedBroker) Read(context.Context, fsm.Query) (fsm.Answer, error) {
+	return fsm.Answer{}, b.noLeader
+}
+
+func TestARestartedNodeWaitsForATicket(t *testing.T) {
+	for _, tt := range []struct {
+		prefer   string
+		replay   time.Duration
+		noLeader error
+		status   int
+		ticket   bool
+	}{
+		{"none", time.Hour, fsm.ErrNoLeader, 200, false},
+		{preferTicket, time.Hour, fsm.ErrNoLeader, 503, false},
+		{preferTicket, time.Hour, nil, 200, false},
+		{preferTicket, replayWait / 2, nil, 200, true},
+		{preferTicket, 0, fsm.ErrNoLeader, 200, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			_, b := newSubscribedServer(t, "")
+			s := newTestServer(t, restartedBroker{b, time.Now().Add(tt.replay), tt.noLeader})
+			got := do(s, "GET", "/v1/features", "", "Prefer", tt.prefer)
+			if got.Code != tt.status || (got.Header().Get(headerTicket) != "") != tt.ticket {
+				t.Errorf("%+v: got %d and %v", tt, got.Code, got.Header())
+			}
+		})
+	}
 }
 
 func TestAnInvalidCallStoresNothing(t *testing.T) {

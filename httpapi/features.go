@@ -20,6 +20,11 @@ func listFeatures(c *request) *problem {
 	if p := c.checkUnscoped(); p != nil {
 		return p
 	}
+	if c.prefers(preferTicket) {
+		if p := c.awaitTicket(); p != nil {
+			return p
+		}
+	}
 	features := slices.Clip(baseFeatures)
 	if c.s.broker.Rules() >= fsm.NoRetention {
 		features = append(features, "noRetention")

@@ -139,6 +139,30 @@ func TestFaultsTestPassesCurlWithAnIdempotencyKey(t *testing.T) {
 	}
 }
 
+func TestProducersWithoutKeysPassEveryCase(t *testing.T) {
+	testtier.Need(t, testtier.All, "starts many clusters")
+	tr := newTrial(t)
+	sender := filepath.Join(t.TempDir(), "sender")
+	if out, err := exec.Command("go", "build", "-o", sender, "./testdata/sender").CombinedOutput(); err != nil {
+		t.Fatalf("the sender does not build: %v\n%s", err, out)
+	}
+	const curl = `while read -r order; do
+		"$0" -fs --max-time 10 --retry 10 --retry-delay 2 --retry-max-time 45 --retry-all-errors "$SPOOLER_SEND_URL" \
+			-H "Authorization: Bearer $SPOOLER_KEY" -H "Idempotency-Key: $order" -d "$order" || exit
+	done`
+	for name, producer := range map[string][]string{
+		"client": {sender},
+		"send":   {"sh", "-c", `while read -r order; do "$0" send "$SPOOLER_QUEUE" "$order" || exit; done`, binary},
+		"import": {"sh", "-c", `"$0" send "$SPOOLER_QUEUE" --lines`, binary},
+		"curl":   {"sh", "-c", curl, testtool.Need(t, testtool.Curl)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			tr.t = t
+			tr.report(slices.Concat([]string{"faults", "test", "--json", "--sent", tr.sent, "--parallel", "--outage", "1s", "--"}, producer), true)
+		})
+	}
+}
+
 func TestFaultsTestNamesEachMistake(t *testing.T) {
 	for _, tt := range []struct{ producer, flags, outcome, mistake string }{
 		{"no-key", "--case drop", "repeated", "no deduplication key"},

@@ -326,6 +326,9 @@ func TestARuleCountsTheKeysOfItsSends(t *testing.T) {
 		want       keyCounts
 	}{
 		{sendPath, "x", nil, keyCounts{Keyless: 1}},
+		{sendPath, "x", []string{"Spoolraft-Call", "id=a"}, keyCounts{Named: 1}},
+		{sendPath, "x", []string{"Spoolraft-Call", "id=a", "Spooler-Dedup-String", "k"}, keyCounts{Keyed: 1}},
+		{sendPath + "-batch", `{"items":[` + keyless + `]}`, []string{"Spoolraft-Call", "id=a"}, keyCounts{Named: 1}},
 		{sendPath, "x", []string{"Spooler-Dedup-String", "k", "Idempotency-Key", "k"}, keyCounts{Keyed: 1}},
 		{sendPath, "x", []string{"Idempotency-Key", "k"}, keyCounts{Keyed: 1}},
 		{sendPath + "-batch", `{"items":[` + keyless + `]}`, []string{"Idempotency-Key", "k"}, keyCounts{Keyed: 1}},

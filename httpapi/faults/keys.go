@@ -5,7 +5,8 @@ import "github.com/spoolraft/spoolraft/httpapi/internal/batch"
 // keyCounts says which deduplication keys the sends had that got a rule's fault.
 type keyCounts struct {
 	Keyed   uint64 `json:"keyed,omitempty"`   // requests with a key for every message
-	Keyless uint64 `json:"keyless,omitempty"` // requests that lacked a key
+	Named   uint64 `json:"named,omitempty"`   // requests that lacked a key, but named their call
+	Keyless uint64 `json:"keyless,omitempty"` // requests with neither
 }
 
 // count adds a request. An SQS request is never keyless, because its queue or its SDK may deduplicate it.
@@ -18,6 +19,8 @@ func (c *keyCounts) count(t target) {
 	case !t.operation.keyed() && !t.operation.sendsBatch():
 	case t.hasKeys():
 		c.Keyed++
+	case t.call != "":
+		c.Named++
 	default:
 		c.Keyless++
 	}

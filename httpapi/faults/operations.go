@@ -109,6 +109,7 @@ type target struct {
 	attempts  []attempt
 
 	idempotencyKey string // the header Idempotency-Key, which also covers the items of a batch
+	call           string // the header Spoolraft-Call
 
 	contentType []string  // of a native request
 	body        []byte    // of a native request
@@ -132,6 +133,7 @@ func targetOf(r *http.Request) target {
 		// Concatenating the two headers gives the key, because a valid request has at most one of them.
 		t := target{operation: op, key: r.Header.Get("Spooler-Dedup-String") + r.Header.Get("Spooler-Dedup-Hash")}
 		t.idempotencyKey = r.Header.Get("Idempotency-Key")
+		t.call = r.Header.Get("Spoolraft-Call")
 		if op.keyed() {
 			t.key = cmp.Or(t.key, t.idempotencyKey)
 		}

@@ -17,8 +17,8 @@ import (
 // lossFor outlasts the quickest keepalive probes of any client.
 const lossFor = 13 * time.Second
 
-// packetLoss checks that a request which cannot be repeated outlasts an outage of the network. That is the job
-// itself for "work --url", and a handler's send without a key for the other workers.
+// packetLoss checks that a request whose retry may be impossible outlasts an outage of the network in its first attempt.
+// That is the job itself for "work --url", and a handler's send without a key for the other workers.
 func packetLoss(t *testing.T, k kind, on target) {
 	s := newSite(t, k, on, client.Settings{MaxRetries: new(0)})
 	create(t, func() (any, error) { return s.CreateQueue(t.Context(), "next", client.Settings{}) })

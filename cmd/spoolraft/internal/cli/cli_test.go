@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -50,6 +51,11 @@ func (f *fake) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		f.t.Error(err)
 	}
 	f.mu.Lock()
+	if asksForTicket := r.URL.Path == "/v1/features" && !slices.ContainsFunc(f.seen, isKeyLookup); asksForTicket {
+		f.mu.Unlock()
+		_, _ = io.WriteString(w, `{"features":[]}`) // The response has no ticket.
+		return
+	}
 	f.seen = append(f.seen, request{r.Method + " " + r.URL.RequestURI(), r.Header, string(body)})
 	next := f.replies[0]
 	if len(f.replies) > 1 {
@@ -67,6 +73,9 @@ func (f *fake) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		f.t.Error(err)
 	}
 }
+
+// isKeyLookup reports whether a request is the first of apply, whose tests script the features.
+func isKeyLookup(r request) bool { return r.line == "GET /v1/key" }
 
 func (f *fake) requests() []request {
 	f.mu.Lock()

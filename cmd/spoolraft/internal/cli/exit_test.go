@@ -43,7 +43,7 @@ func TestExitCodes(t *testing.T) {
 		{"stale", "ack l", []reply{refusal(410, "stale_token")}, exit.Refused, 1, "stale_token"},
 		{"rate limited", "recv q", []reply{refusal(429, "rate_limited")}, exit.Refused, 1, "rate_limited"},
 		{"full", "send q x", []reply{refusal(507, "spool_full")}, exit.Refused, 1, "spool_full"},
-		{"no leader, no key", "send q x", []reply{refusal(503, "")}, exit.Refused, 1, "The server says so"},
+		{"no leader, no retry", "send q x --retry-for 0", []reply{refusal(503, "")}, exit.Refused, 1, "The server says so"},
 		{"unconfirmed, no key", "send q x", []reply{refusal(500, "operation_unconfirmed")}, exit.Unknown, 1, "may store it twice"},
 		{"bad gateway", "send q x", []reply{{status: 502, body: "<html>oops</html>"}}, exit.Unknown, 1, "502 Bad Gateway. That error comes from a proxy"},
 		{"lost, no key", "send q x", []reply{{drop: true}}, exit.Unknown, 1, "The message may be stored"},
@@ -244,7 +244,7 @@ func TestSeveralNodes(t *testing.T) {
 func TestUnreachable(t *testing.T) {
 	api := parts.RefusingURL(t)
 	got := runAlone("", []string{"send", "q", "x", "--key", "k", "--api", api})
-	if got.code != exit.Failed || !strings.Contains(got.stderr, "nothing happened") {
+	if got.code != exit.Failed || strings.Contains(got.stderr, "attempts") || !strings.Contains(got.stderr, "nothing happened") {
 		t.Errorf("exit code %d, stderr %q", got.code, got.stderr)
 	}
 }

@@ -172,6 +172,7 @@ type sharedRule struct {
 	Nodes           []string `json:"nodes"`
 	// These replace those of FaultRule too, which has the counts of the first node.
 	Keyed   uint64 `json:"keyed,omitempty"`
+	Named   uint64 `json:"named,omitempty"`
 	Keyless uint64 `json:"keyless,omitempty"`
 
 	left uint64 // how many more faults the nodes may inject, if the rule has a count
@@ -182,6 +183,7 @@ func (r *sharedRule) include(f client.FaultRule, address string) {
 	r.Injected += f.Injected
 	r.HiddenSuccesses += f.HiddenSuccesses
 	r.Keyed += f.Keyed
+	r.Named += f.Named
 	r.Keyless += f.Keyless
 	r.LongestWaitMs = max(r.LongestWaitMs, f.LongestWaitMs)
 	r.Ended = r.Ended && f.Ended
@@ -211,7 +213,7 @@ func (s faultSet) rules() []*sharedRule {
 func sameRule(a, b client.FaultRule) bool {
 	settings := func(f client.FaultRule) client.FaultRule {
 		f.Seed, f.Matched, f.Injected, f.HiddenSuccesses, f.LongestWaitMs, f.Ended = nil, 0, 0, 0, 0, false
-		f.Keyed, f.Keyless = 0, 0
+		f.Keyed, f.Named, f.Keyless = 0, 0, 0
 		return f
 	}
 	return settings(a) == settings(b) && seedOf(a) == seedOf(b)

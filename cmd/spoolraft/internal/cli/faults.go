@@ -95,7 +95,7 @@ single and batch requests.`,
 	f.DurationVar(&shut, flagFor, 0, "how long a refuse fault closes the node's port, up to 1m")
 	f.Float64Var(&rule.Probability, flagProbability, 1, "fraction of the matching requests that fail")
 	f.Uint64Var(&rule.Count, flagCount, 0, "maximum number of faults that each node injects (default: unlimited, or 1 for refuse)")
-	f.Uint64Var(&rule.FirstOfKey, "first-of-key", 0, "only the first N attempts with each deduplication key, receive key or lease")
+	f.Uint64Var(&rule.FirstOfKey, "first-of-key", 0, "only the first N attempts with each deduplication key, call, receive key or lease")
 	f.BoolVar(&rule.PerItem, "per-item", false, "make a 500 or 503 fail the items of a batch, as a real cluster does")
 	f.Uint32Var(&seed, flagSeed, 0, "random seed; the same seed selects the same requests (default: random)")
 	return r.command(c, func(c *cobra.Command, _ *client.Client, args []string) error {

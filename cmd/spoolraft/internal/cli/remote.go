@@ -41,7 +41,8 @@ type remote struct {
 	repeatable bool // whether to make receives, acks, nacks and the like safe to repeat, even if retryFor is 0
 	answer     responseRecorder
 
-	warnedOfSQS bool // see [remote.warnOfSQSFields]
+	failIfUnreachable bool // see [client.Config]
+	warnedOfSQS       bool // see [remote.warnOfSQSFields]
 
 	// rejectedCertificate is the last such failure from which a client without retries failed over. The client returns
 	// only the error of the last address.
@@ -151,7 +152,7 @@ func (r *remote) clientOf(nodes []string) (*client.Client, error) {
 	api, err := client.New(client.Config{
 		Nodes: nodes, InOrder: true, Key: r.key, Spool: r.spool,
 		Timeout: r.wholeTimeout, StallTimeout: time.Duration(r.timeout), RetryFor: cmp.Or(r.retryFor, -1), OnRetry: onRetry,
-		Repeatable: r.repeatable, OnWarning: r.onWarning,
+		Repeatable: r.repeatable, OnWarning: r.onWarning, FailIfUnreachable: r.failIfUnreachable,
 		Transport: &r.answer,
 	})
 	if err != nil {

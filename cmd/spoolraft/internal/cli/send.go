@@ -31,11 +31,12 @@ func sendCommand() *cobra.Command {
 		SuggestFor: []string{"produce", "push", "put", "enqueue"},
 		Long: `Send a message. The payload is the argument, a file, or standard input.
 
-With --dedup-key (an idempotency key), the message is stored once however often it is
-sent within the queue's deduplication window. If a response is lost, or a node is silent
-for 5 seconds (30 in an import), the command retries for --retry-for, which must be shorter
-than that window. Without a key it never resends a message that may be stored, and exits
-with code 5 instead.
+If a response is lost, the command retries for --retry-for, and stores each message once.
+With --dedup-key (an idempotency key), that also holds if you run it again within the
+queue's deduplication window, which should be longer than --retry-for. A single send with
+a key leaves a silent node after 5 seconds, and any other after 30. Without a key,
+--batch or --retry-for, the command fails at once if no node accepts a connection. Until
+an upgrade from 0.10.0 is finished, only a message with a key is retried if it may be stored.
 
 --lines sends each non-blank line as a message. --batch sends the items of a JSON batch,
 {"items": [{"payload": "hello"}]}, or the output of recv --json. In both, --dedup-key
@@ -108,16 +109,16 @@ func sendingCommand(to destination, c *cobra.Command) *cobra.Command {
 	if !to.isTopic {
 		f.BoolVar(&m.Handle, "handle", false, "print a handle with which the message can be inspected or canceled")
 	}
-	f.Var(&retryFor, "retry-for", "how long to retry a send that has a deduplication key (0: no retries)")
+	f.Var(&retryFor, "retry-for", "how long to retry a send (0: no retries)")
 	c.PreRunE = func(c *cobra.Command, _ []string) error {
-		if (m.Key+m.KeyHash != "" || many.Batch()) && retryFor > 0 {
+		if retryFor > 0 {
 			r.retryFor = time.Duration(retryFor)
-			if !many.Many() && !c.Flags().Changed("timeout") {
+			hasKey := m.Key+m.KeyHash != "" // Without one, a retry may be impossible, so a slow attempt must get its time.
+			if hasKey && !many.Many() && !c.Flags().Changed("timeout") {
 				r.timeout = attemptTimeout
 			}
-			r.onRetry = func(e *client.Error) {
-				fmt.Fprintf(c.ErrOrStderr(), "spoolraft: sending again with the same key: %s\n", term.OneLine(e))
-			}
+			r.failIfUnreachable = !hasKey && !many.Batch() && !c.Flags().Changed("retry-for")
+			r.onRetry = func(e *client.Error) { noteResend(c.ErrOrStderr(), e, hasKey) }
 		}
 		return checkKey(c, &m)
 	}
@@ -154,6 +155,16 @@ func sendingCommand(to destination, c *cobra.Command) *cobra.Command {
 		}
 		return r.printSent(c, to, sent)
 	})
+}
+
+// noteResend announces a retry. A send without a key passes over a node that is down in silence, like other commands.
+func noteResend(stderr io.Writer, e *client.Error, hasKey bool) {
+	switch {
+	case hasKey:
+		term.Notef(stderr, "sending again with the same key: %s", term.OneLine(e))
+	case e.Outcome != client.Failed:
+		term.Notef(stderr, "sending again: %s", term.OneLine(e))
+	}
 }
 
 const priorityUsage = "priority from 0 to 9; higher ones are delivered first"
@@ -211,7 +222,7 @@ func adviseSend(err error, keyed bool) error {
 	if keyed {
 		return advise(err, "The message may be stored. It is safe to send it again with the same key.")
 	}
-	return advise(err, "The message may be stored. Sending it again may store it twice. Use --dedup-key to make retries safe.")
+	return advise(err, "The message may be stored. Sending it again may store it twice. Use --dedup-key to make it safe to run the command again.")
 }
 
 func (r *remote) printSent(c *cobra.Command, to destination, sent client.Sent) error {

@@ -55,11 +55,13 @@ func TestPublishRetriesAndImports(t *testing.T) {
 		s.ok(line)
 	}
 	s.prints("faults add drop --operation publish --topic t --count 2", "topic:t")
-	s.exits(exit.Unknown, "Use --dedup-key", "", "publish t unkeyed")
+	s.exits(exit.Unknown, "Use --dedup-key", "", "publish t unkeyed --retry-for 0")
+	s.exits(exit.Done, "sending again: ", "", "publish t retried")
+	s.ok("faults add drop --operation publish --topic t --count 1")
 	s.exits(exit.Done, "sending again with the same key", "", "publish t keyed --dedup-key k")
 	s.exits(exit.Done, "", "a\n", "publish t --lines --dedup-key import")
 	s.exits(exit.Done, "", "b\na\n", "publish t --lines --dedup-key import")
-	s.holds("q", "unkeyed", "keyed", "a", "b")
+	s.holds("q", "unkeyed", "retried", "keyed", "a", "b")
 
 	first := s.messages("peek q")[0]
 	if first.Topic != "t" || first.PublishID == "" {

@@ -59,6 +59,7 @@ const (
 const (
 	mistakeNoKey     = "There is no deduplication key, or a new key for each attempt."
 	mistakeKeyless   = "There is no deduplication key, so a retry is a new message."
+	mistakeNewCall   = "A failed call is made again without a deduplication key. Leave the retries to the client, or choose a key once, outside every loop."
 	mistakeNewKey    = "There is a new key for each attempt. Choose the key once, outside every loop. With Idempotency-Key, build the payload there too."
 	mistakeNoTimeout = "There is no timeout, or a longer one than --attempt-timeout, so one send blocks the rest."
 	mistakeHang      = "The producer neither stores anything nor exits. It may retry without end at a node or with a request that cannot succeed."
@@ -73,7 +74,7 @@ const (
 	mistakeNoFault   = "No fault struck, so nothing was tested. Send to SPOOLER_QUEUE, or with --topic to SPOOLER_TOPIC, at the addresses in SPOOLER_API; --case none shows the producer's output."
 
 	// hintKey is for a producer without a key that gave up, as a careful one does after an unknown outcome.
-	hintKey = " Add a deduplication key first: only then is a retry safe, and only then do spoolraft's clients retry."
+	hintKey = " Add a deduplication key first, or name the call as spoolraft's clients do: only then is a retry safe."
 )
 
 // ProducerCases returns the names of the producer's cases.

@@ -84,6 +84,8 @@ func seen(v Verdict, outcome string) string {
 		return v.change
 	case dependsOnKeys && v.keyless > 0:
 		return "The cluster saw sends without a deduplication key."
+	case outcome == outcomeRepeated && v.named > 0:
+		return "The cluster saw named calls without a deduplication key, so the repeats were new calls."
 	case outcome == outcomeRepeated && v.keyed > 0:
 		return "The cluster saw sends with deduplication keys, so the repeats did not reuse them."
 	}
@@ -95,6 +97,8 @@ func (c producerCase) repeatMistake(v Verdict) string {
 	switch {
 	case v.keyless > 0:
 		return mistakeKeyless
+	case v.named > 0:
+		return mistakeNewCall
 	case v.keyed > 0:
 		return cmp.Or(c.repeats, mistakeNewKey)
 	}

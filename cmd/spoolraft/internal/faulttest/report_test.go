@@ -86,6 +86,9 @@ func TestAdviceFollowsTheKeysThatTheClusterSaw(t *testing.T) {
 				if got := advice(Verdict{keyed: 1}); strings.Contains(got, "no deduplication key") || strings.Contains(got, hintKey) {
 					t.Errorf("a producer with keys reads: %s", got)
 				}
+				if got := advice(Verdict{named: 1}); strings.Contains(got, hintKey) || repeats > 0 && !strings.Contains(got, mistakeNewCall) {
+					t.Errorf("a producer that names its calls reads: %s", got)
+				}
 				if got := advice(Verdict{keyless: 1}); repeats > 0 && !strings.Contains(got, mistakeKeyless) {
 					t.Errorf("a producer without keys reads: %s", got)
 				}

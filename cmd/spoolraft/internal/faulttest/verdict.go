@@ -19,8 +19,8 @@ type Verdict struct {
 	HiddenSuccesses uint64   `json:"hiddenSuccesses"`
 	LongestWaitMs   int64    `json:"longestWaitMs"` // the longest injected delay that the client of a send waited through without giving up
 
-	keyed, keyless uint64 // see [client.FaultRule]
-	change         string // where the first unexpected payload differs from its line
+	keyed, named, keyless uint64 // see [client.FaultRule]
+	change                string // where the first unexpected payload differs from its line
 }
 
 // Compare records in v which of the sent payloads were lost or stored too often, and which of the stored
@@ -65,6 +65,7 @@ func (v *Verdict) Count(rule client.FaultRule) {
 // countKeys adds what a rule has seen of the producer's keys.
 func (v *Verdict) countKeys(rule client.FaultRule) {
 	v.keyed += rule.Keyed
+	v.named += rule.Named
 	v.keyless += rule.Keyless
 }
 

@@ -35,13 +35,14 @@ func TestATimeoutIsRepeatedOnlyIfThatIsSafe(t *testing.T) {
 				server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 					_, _ = io.Copy(io.Discard, r.Body) // The server notices a closed connection only after the body.
 					isLookup := path.Base(r.URL.Path) == "orders"
-					if !isLookup {
+					isBatch := r.Method == http.MethodPost
+					if isBatch {
 						batches.Add(1)
 					}
 					switch {
 					case isLookup && tt.window > 0:
 						fmt.Fprintf(w, `{"settings":{"dedupWindowSeconds":%d}}`, tt.window)
-					case !isLookup && batches.Load() == 1:
+					case isBatch && batches.Load() == 1:
 						<-r.Context().Done()
 					default:
 						http.Error(w, `{"kind":"missing_scope","message":"No."}`, http.StatusForbidden)

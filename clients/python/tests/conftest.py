@@ -223,18 +223,23 @@ def db(postgres: str, monkeypatch: pytest.MonkeyPatch) -> Iterator[psycopg.Conne
 Reply = tuple[int, dict[str, str], bytes | None]  # Without a body, the reply has no Content-Length either.
 
 
-class Scripted(ThreadingHTTPServer):
-    """Gives its replies in turn and then repeats the last one."""
+NOT_FOUND: Reply = (404, {}, b'{"message": "Not found."}')
 
-    def __init__(self, replies: tuple[Reply, ...]) -> None:
+
+class Scripted(ThreadingHTTPServer):
+    """Gives its replies in turn and then repeats the last one. A request for a ticket gets `features` instead."""
+
+    def __init__(self, replies: tuple[Reply, ...], features: Reply) -> None:
         self.paths: list[str] = []
         paths = self.paths
 
         class Handler(BaseHTTPRequestHandler):
             def do_POST(self) -> None:
                 self.rfile.read(int(self.headers.get("Content-Length", 0)))
-                status, headers, body = replies[min(len(paths), len(replies) - 1)]
-                paths.append(self.path)
+                status, headers, body = features
+                if self.headers.get("Prefer") != "wait-for-ticket":
+                    status, headers, body = replies[min(len(paths), len(replies) - 1)]
+                    paths.append(self.path)
                 self.send_response_only(status)
                 length = {} if body is None else {"Content-Length": str(len(body))}
                 for name, value in {**length, **headers}.items():
@@ -252,8 +257,8 @@ class Scripted(ThreadingHTTPServer):
 def scripted() -> Iterator[Callable[..., Scripted]]:
     with contextlib.ExitStack() as cleanup:
 
-        def start(*replies: Reply) -> Scripted:
-            server = cleanup.enter_context(Scripted(replies))
+        def start(*replies: Reply, features: Reply = NOT_FOUND) -> Scripted:
+            server = cleanup.enter_context(Scripted(replies, features))
             threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
             cleanup.callback(server.shutdown)
             return server

@@ -74,14 +74,12 @@ def test_the_first_response_of_a_client_may_be_cut(spool: Spool) -> None:
     assert spool.injected() == 1
 
 
-def test_a_send_without_a_key_is_not_repeated(spool: Spool) -> None:
+def test_a_send_without_a_key_is_stored_once(spool: Spool) -> None:
     spool.fault("drop", "send", count=1)
     spool.fault("drop", "send_batch", count=1)
-    with pytest.raises(spoolraft.OutcomeUnknown):
-        spool.client.send("q", "single")
-    with pytest.raises(spoolraft.BatchError) as failure:
-        spool.client.send_batch("q", [Message("plain"), Message("keyed", "key")])
-    assert [type(result) for result in failure.value.results] == [spoolraft.OutcomeUnknown, spoolraft.Sent]
+    assert not spool.client.send("q", "single").duplicate
+    results = spool.client.send_batch("q", [Message("plain"), Message("keyed", "key")])
+    assert [result.duplicate for result in results] == [False, True]
     assert drain(spool) == [b"single", b"plain", b"keyed"]
 
 

@@ -59,6 +59,9 @@ class Handler(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
     server: Node
 
+    def do_GET(self) -> None:
+        self.wfile.write(b"HTTP/1.1 501 Not Implemented\r\nContent-Length: 0\r\n\r\n")
+
     def do_POST(self) -> None:
         self.rfile.read(int(self.headers["Content-Length"]))
         fault = self.server.fault_of(self.client_address)

@@ -43,7 +43,7 @@ def items(*outcomes: dict[str, Any]) -> Reply:
 def test_what_is_retried(
     scripted: Callable[..., Scripted], replies: list[Reply], key: str | None, requests: int, error: type | None
 ) -> None:
-    server, raised = scripted(*replies), None
+    server, raised = scripted(*replies, features=(404, {}, b"")), None  # no node responds before the send
     try:
         spoolraft.Client(server.url + "/v1/", "test").send("q", "a", dedup_key=key)
     except spoolraft.Error as e:

@@ -7,6 +7,7 @@ import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
+from ._calls import SendCall
 from ._errors import Error, Refused, Unavailable
 from ._messages import Json
 from ._transport import Failure, History, Pace, Request, Response, Transport, error_of, may_retry
@@ -54,8 +55,11 @@ class Batch:
         request: Callable[[Sequence[Item]], Request[Outcomes]],
         new_pace: Callable[[], Pace],
         single: Callable[[Item], Request[Outcomes] | None] = lambda _: None,
+        *,
+        stores: bool = False,
     ) -> None:
-        """`single` returns a smaller form of the request for one item, if there is one."""
+        """`single` returns a smaller form of the request for one item, if any. `stores` marks items as messages."""
+        self._stores = stores
         self._single = single
         self._new_pace = new_pace
         self._transport = transport
@@ -66,7 +70,9 @@ class Batch:
         start, outage = 0, None
         while start < len(items) and outage is None:
             part = self._fitting(items[start : start + MAX_ITEMS], self._transport.batch_bytes.size)
-            start, outage = start + len(part), self._run_part(part)
+            start += len(part)
+            with self._transport.send_call(stores=self._stores, keyed=all(item.idempotent for item in part)) as send:
+                outage = self._run_part(part, send)
         for item in items[start:]:
             item.result = Unavailable(f"{NOT_SENT}: {outage}")
 
@@ -86,22 +92,23 @@ class Batch:
                 item.result = Refused(message, 409, "predecessor_failed")
         return [item for item in items if item.group not in self._failed_groups]
 
-    def _run_part(self, part: Sequence[Item]) -> Error | None:
+    def _run_part(self, part: Sequence[Item], send: SendCall | None) -> Error | None:
         """Returns an error if it gave up on a cluster that accepts no requests."""
         transport, pending, pace = self._transport, self._without_failed_groups(part), self._new_pace()
         while pending:
             # A request that has failed may have been too large for the link.
             sent = self._fitting(pending, math.inf if pace.attempts == 1 else transport.batch_bytes.size)
-            outcomes, whole = self._attempt(sent, pace)
+            positions = [item.index - part[0].index for item in sent]
+            outcomes, whole = self._attempt(sent, pace, send, positions)
             if whole and whole.too_large_for_proxy and len(sent) > 1:
                 transport.proxy_limit = min(transport.proxy_limit, sum(item.size + ITEM_WEIGHT for item in sent) / 2)
                 continue
             if whole and whole.too_large_for_proxy and (single := self._single(sent[0])):
                 try:
-                    outcomes, whole = transport.attempt(single, pace), None
+                    outcomes, whole = transport.attempt(single, pace, send, positions), None
                 except Failure as failure:
                     outcomes, whole = [failure], failure
-            repeat, last = self._record(sent, outcomes, pace)
+            repeat, last = self._record(sent, outcomes, pace, send)
             rest = self._without_failed_groups(pending[len(sent) :])
             late = pace.over and any(item.history.unknown for item in rest)  # it could miss the deduplication window
             pending = repeat + rest
@@ -117,11 +124,13 @@ class Batch:
             if not item.attempted:
                 item.result = Unavailable(f"{NOT_SENT}.")
 
-    def _attempt(self, items: Sequence[Item], pace: Pace) -> tuple[Outcomes, Failure | None]:
+    def _attempt(
+        self, items: Sequence[Item], pace: Pace, send: SendCall | None, positions: Sequence[int]
+    ) -> tuple[Outcomes, Failure | None]:
         """Also returns the failure of a request that failed as a whole."""
         began, size = time.monotonic(), sum(item.size for item in items)
         try:
-            outcomes = self._transport.attempt(self._request(items), pace)
+            outcomes = self._transport.attempt(self._request(items), pace, send, positions)
         except Failure as failure:
             if size and (failure.timed_out or failure.error.status == 408):
                 self._transport.batch_bytes.shrink(size)
@@ -130,7 +139,9 @@ class Batch:
             self._transport.batch_bytes.fit(size, time.monotonic() - began)
         return outcomes, None
 
-    def _record(self, items: Sequence[Item], outcomes: Outcomes, pace: Pace) -> tuple[list[Item], Failure | None]:
+    def _record(
+        self, items: Sequence[Item], outcomes: Outcomes, pace: Pace, send: SendCall | None
+    ) -> tuple[list[Item], Failure | None]:
         """Returns the items to retry, and the failure that decides when."""
         repeat, last = [], None
         for item, outcome in zip(items, outcomes, strict=True):
@@ -141,7 +152,7 @@ class Batch:
             item.result = item.history.record(outcome, pace)
             if item.group in self._failed_groups:
                 continue
-            if may_retry(outcome, idempotent=item.idempotent):
+            if may_retry(outcome, idempotent=item.idempotent, send=send):
                 repeat.append(item)
                 last = outcome
             elif outcome.error.kind == "predecessor_failed" and last:  # its predecessor is being retried

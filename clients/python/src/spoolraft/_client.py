@@ -357,7 +357,7 @@ class Client:
         tenant: str | None = None,
         timeout: float | None = None,
     ) -> Sent:
-        """Stores a message. With a `dedup_key`, it is retried until its outcome is known, and is stored once."""
+        """Stores a message once, and retries until the outcome is known. A `dedup_key` also covers a repeated call."""
         message = Message(payload, dedup_key, delay, attributes, group, traceparent, tenant, deliver_at, priority)
         return self._send(self._requests.to_queue(queue), message, timeout)
 
@@ -422,9 +422,9 @@ class Client:
             Item(i, len(m.body) + len(attributes_header(m) or ""), bool(m.dedup_key), m.group)
             for i, m in enumerate(messages)
         ]
-        Batch(self._transport, request, lambda: Pace(self._transport, end=end), single).run(items)
-        results = [item.result for item in items]
-        return [r if isinstance(r, Error) else Sent(r["id"], duplicate=r["status"] == 200) for r in results]
+        Batch(self._transport, request, lambda: Pace(self._transport, end=end), single, stores=True).run(items)
+        results = [(item.result, item.idempotent) for item in items]
+        return [r if isinstance(r, Error) else Sent(r["id"], keyed and r["status"] == 200) for r, keyed in results]
 
     def receive(
         self, queue: str, *, wait: float = 20, lease: float | None = None, timeout: float | None = None

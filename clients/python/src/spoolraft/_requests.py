@@ -6,6 +6,7 @@ import json
 import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from typing import Any, Literal, NamedTuple, TypeVar
 from urllib.parse import quote, unquote
 
@@ -171,12 +172,14 @@ class Requests:
             "traceparent": m.traceparent,
             "Message-Traceparent": m.traceparent,  # HTTP instrumentation replaces the standard header
         }
-        return Request("POST", to.path, _read_sent, headers=headers, body=m.body, idempotent=bool(m.dedup_key))
+        keyed = bool(m.dedup_key)
+        read = partial(_read_sent, keyed=keyed)
+        return Request("POST", to.path, read, headers=headers, body=m.body, idempotent=keyed, stores=True)
 
     def ack_and_send(self, d: Delivery, to: Destination, m: Message) -> Request[Sent]:
         send = self.send(to, m)
         headers = {**send.headers, "Spooler-Lease": d.lease, to.header: quote(to.name, safe=":")}
-        return _repeatable(replace(send, path=f"{self._spool}/ack-and-send", headers=headers, idempotent=True))
+        return _repeatable(Request("POST", f"{self._spool}/ack-and-send", send.read, headers=headers, body=send.body))
 
     def send_batch(self, to: Destination, messages: Sequence[Message]) -> Request[Outcomes]:
         return Request(
@@ -192,7 +195,7 @@ class Requests:
         """Returns a plain send that reads like a batch of one. It is smaller, because it needs no base64."""
 
         def read(response: Response) -> Outcomes:
-            return [{"id": _read_sent(response).id, "status": response.status}]
+            return [{"id": send.read(response).id, "status": response.status}]
 
         if not fits_headers(m):
             return None
@@ -323,9 +326,11 @@ def _read_trail(response: Response) -> Json:
     return {"items": trail["items"], "publishes": trail.get("publishes", []), **fates}
 
 
-def _read_sent(response: Response) -> Sent:
+def _read_sent(response: Response, *, keyed: bool) -> Sent:
     copies = response.headers.get("Spooler-Copies")
-    return Sent(response.headers["Spooler-Message-Id"], response.status == 200, int(copies) if copies else None)
+    return Sent(
+        response.headers["Spooler-Message-Id"], keyed and response.status == 200, int(copies) if copies else None
+    )
 
 
 def _read_inspected(response: Response) -> Inspected:

@@ -12,12 +12,14 @@ import threading
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextvars import ContextVar
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from http import HTTPStatus
 from typing import Any, Generic, TypeVar
 from urllib.parse import urlencode, urlsplit
 
 import urllib3
 
+from ._calls import FORGOTTEN, TICKET_HEADER, SendCall, Sessions
 from ._errors import Error, OutcomeUnknown, Refused, Unavailable
 from ._leader import LEADER_HEADER, SHORTCUT_TIMEOUT, Shortcut
 from ._link import LARGE_BODY, MAX_BUFFERED, SLOWEST_LINK, BatchLimit, Upload, download
@@ -76,6 +78,7 @@ class Request(Generic[T]):
     final_kind: str | None = None  # a temporary error that the caller handles, so that it is not retried
     on_progress: Callable[[Mapping[str, str], float], None] | None = None  # gets the headers of a 200, and `began`
     read_only: bool = False  # it changes nothing, although it is no GET
+    stores: bool = False  # it is a send or a publish, whose call is named
 
     @property
     def is_change(self) -> bool:
@@ -106,7 +109,8 @@ class Failure(Exception):
 
     @property
     def try_elsewhere(self) -> bool:
-        return self.error._foreign or self.error.status == 0 or self.error.status >= 500
+        may_be_behind = self.error.kind == FORGOTTEN  # such a node issues old tickets
+        return self.error._foreign or self.error.status == 0 or self.error.status >= 500 or may_be_behind
 
 
 def is_retryable(e: Error) -> bool:
@@ -231,8 +235,20 @@ class History:
         return final
 
 
-def may_retry(failure: Failure, *, idempotent: bool) -> bool:
-    return failure.retryable and (idempotent or not isinstance(failure.error, OutcomeUnknown))
+def may_retry(failure: Failure, *, idempotent: bool, send: SendCall | None = None) -> bool:
+    if send and send.may_restart(failure.error):
+        return True
+    is_named = bool(send and send.name)
+    return failure.retryable and (idempotent or is_named or not isinstance(failure.error, OutcomeUnknown))
+
+
+def _read_ticket(response: Response) -> str:
+    if not isinstance(response.json()["features"], list):
+        raise TypeError("the features are no list")
+    return response.headers.get(TICKET_HEADER, "")
+
+
+TICKET_REQUEST = Request("GET", "/v1/features", _read_ticket, headers={"Prefer": "wait-for-ticket"})
 
 
 class Transport:
@@ -267,6 +283,8 @@ class Transport:
         self._lock = threading.Lock()
         self._node = 0 if in_order else random.randrange(len(nodes))
         self._shortcut = Shortcut(self.nodes if prefer_leader else [], self._leads)
+        self._sessions = Sessions()
+        self._names_calls = retry_for > 0 and not is_mock
         self.met = False  # a node has responded
 
     def close(self) -> None:
@@ -279,6 +297,7 @@ class Transport:
             return
         self._lock = threading.Lock()
         self._shortcut.after_fork()
+        self._sessions = Sessions()  # the parent's calls would end those of the child
         self._inherited.append(self._pool.pools)  # even its garbage collection would take such a lock
         self._pool.pools = type(self._pool.pools)(self._pool_count)
         self._pid = os.getpid()
@@ -297,17 +316,55 @@ class Transport:
     def call(self, request: Request[T], pace: Pace | None = None, history: History | None = None) -> T:
         """Makes a request, and retries it if that may help and cannot make it take effect twice."""
         pace, history = pace or Pace(self), history or History()
-        while True:
-            try:
-                return self.attempt(request, pace)
-            except Failure as failure:
-                error = history.record(failure, pace)
-                retry = error.kind != request.final_kind and may_retry(failure, idempotent=request.idempotent)
-                if not retry or not pace.next(failure):
-                    raise error from error.__cause__
+        with self.send_call(stores=request.stores, keyed=request.idempotent) as send:
+            while True:
+                try:
+                    return self.attempt(request, pace, send)
+                except Failure as failure:
+                    error = history.record(failure, pace)
+                    allowed = may_retry(failure, idempotent=request.idempotent, send=send)
+                    if error.kind == request.final_kind or not allowed or not pace.next(failure):
+                        raise error from error.__cause__
 
-    def attempt(self, request: Request[T], pace: Pace) -> T:
-        """Makes one attempt. It raises only Failure."""
+    def send_call(self, *, stores: bool, keyed: bool) -> contextlib.AbstractContextManager[SendCall | None]:
+        """Begins a call, unless the requests store no messages, are never retried or go to a mock."""
+        self._check_fork()
+        return self._sessions.call(keyed=keyed) if stores and self._names_calls else contextlib.nullcontext()
+
+    def attempt(
+        self, request: Request[T], pace: Pace, send: SendCall | None = None, positions: Sequence[int] = ()
+    ) -> T:
+        """Makes one attempt, for the messages at `positions` if it is part of a call. It raises only Failure."""
+        if send is None:
+            return self._attempt(request, pace)
+        if send.needs_name:
+            send.choose_name(self._ticket(pace))
+        if send.name:  # `idempotent` stays, so that a send without a key waits out a silence patiently
+            query = {**request.query, "repeatable": "true"} if send.relies_on_name else request.query
+            headers = {**request.headers, "Spoolraft-Call": send.header(positions)}
+            request = replace(request, query=query, headers=headers)
+        try:
+            result = self._attempt(request, pace)
+        except Failure as failure:
+            send.note(failure.error)
+            raise
+        for item in _failed_items(result):
+            send.note(item.error)
+        return result
+
+    def _ticket(self, pace: Pace) -> str:
+        """Returns a ticket, or "" if the cluster issues none. It raises Failure if the node is unavailable."""
+        if self._sessions.wants_ticket:
+            try:
+                self._sessions.set_ticket(self._attempt(TICKET_REQUEST, pace))
+            except Failure as failure:
+                status = failure.error.status
+                if status in (0, 408, 429) or (status >= 500 and status != HTTPStatus.NOT_IMPLEMENTED):
+                    raise
+                self._sessions.set_ticket("")  # the send goes ahead, because a proxy may forward only some paths
+        return self._sessions.ticket
+
+    def _attempt(self, request: Request[T], pace: Pace) -> T:
         self._check_fork()
         if pace.end <= time.monotonic():
             raise Failure(Unavailable("The call ran out of time before this request was sent."), final=True)
@@ -333,10 +390,14 @@ class Transport:
             self.met = self.met or (failure.error.status != 0 and not failure.error._foreign)
             if failure.try_elsewhere:
                 fail_over()
+            if failure.error.kind == FORGOTTEN:
+                self._sessions.set_ticket(response.headers.get(TICKET_HEADER, ""))
             failure.receipt = "repeatable" in request.query
             raise
         self.met = True
-        if isinstance(result, list) and any(isinstance(item, Failure) and item.try_elsewhere for item in result):
+        if ticket := response.headers.get(TICKET_HEADER):
+            self._sessions.set_ticket(ticket)
+        if any(item.try_elsewhere for item in _failed_items(result)):
             fail_over()  # a node without a leader responds to a batch with 200 and fails each item
         if request.suits_shortcut:
             self._shortcut.note(address, response.headers.get(LEADER_HEADER))
@@ -442,6 +503,10 @@ class Transport:
         error = outcome(message + " Check the API address." * wrong_address, status, retry_after=retry_after)
         error._foreign = True
         raise Failure(error, final=wrong_address)
+
+
+def _failed_items(result: object) -> list[Failure]:
+    return [item for item in result if isinstance(item, Failure)] if isinstance(result, list) else []
 
 
 def _never_connected(cause: Exception) -> bool:

@@ -1,0 +1,135 @@
+"""Sends without a key, which the cluster recognizes by the name of their call."""
+
+import os
+import subprocess
+import sys
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import pytest
+import urllib3
+from conftest import ROOT, Scripted, Spool, until
+
+import spoolraft
+from spoolraft import Message
+
+CALL = "Spoolraft-Call"
+
+
+class Meddler(urllib3.PoolManager):
+    """Applies one step to each send, and lets the later ones pass."""
+
+    def __init__(self, *steps: str, denials: int = 0) -> None:
+        super().__init__()
+        self.steps, self.denials, self.calls = list(steps), denials, []
+
+    def urlopen(self, method: str, url: str, redirect: bool = True, **options: Any) -> urllib3.BaseHTTPResponse:
+        headers, step = options["headers"], ""
+        if "/send" in url:
+            self.calls.append(headers.get(CALL, ""))
+            step = self.steps.pop(0) if self.steps else ""
+        if step == "forget":
+            headers[CALL] = "ticket=1-0; id=unrecorded"
+        elif step == "strip":
+            del headers[CALL]
+        elif step == "413":
+            return urllib3.HTTPResponse(b"", status=413, preload_content=False)
+        response = super().urlopen(method, url, redirect, **options)
+        if step == "lose":
+            response.drain_conn()
+            raise urllib3.exceptions.ProtocolError("lost")
+        if method == "GET" and self.denials:
+            self.denials -= 1
+            del response.headers["Spoolraft-Ticket"]
+        return response
+
+
+@pytest.mark.parametrize("count", [1, 3])
+@pytest.mark.parametrize(
+    ("steps", "keyed", "succeeds"),
+    [
+        ("lose lose", False, True),
+        ("forget lose", False, True),
+        ("lose forget", False, False),
+        ("lose strip", False, False),
+        ("lose forget", True, True),
+        ("lose strip", True, True),
+    ],
+)
+def test_a_call_is_stored_once(spool: Spool, count: int, steps: str, keyed: bool, succeeds: bool) -> None:
+    pool = Meddler(*steps.split())
+    client = spool.connect(pool=pool)
+    messages = [Message("same", str(i) if keyed else None) for i in range(count)]
+    try:
+        results = (
+            client.send_batch("q", messages) if count > 1 else [client.send("q", "", dedup_key=messages[0].dedup_key)]
+        )
+    except spoolraft.Error as e:
+        results = getattr(e, "results", [e])
+    assert {type(result) for result in results} == {spoolraft.Sent if succeeds else spoolraft.OutcomeUnknown}
+    assert not succeeds or {result.duplicate for result in results} == {keyed}
+    assert (spool.stats()["total"], pool.steps) == (count, [])
+
+
+def test_calls_reuse_a_session_and_stay_apart(spool: Spool) -> None:
+    pool = Meddler()
+    client = spool.connect(pool=pool)
+    assert client.send("q", "same").id != client.send("q", "same").id
+    first, second = (call.partition("session=")[2] for call in pool.calls)
+    assert second == first.replace("number=1", "number=2")
+
+
+def test_the_parts_of_a_batch_keep_their_positions(spool: Spool) -> None:
+    results = spool.connect(pool=Meddler("lose", "413")).send_batch("q", [Message("same")] * 9)
+    assert [result.id for result in results] == [message["id"] for message in spool.messages()]
+
+
+def test_an_unnamed_attempt_is_not_repeated_and_a_denial_is_brief(spool: Spool) -> None:
+    pool = Meddler("lose", denials=1)
+    client = spool.connect(pool=pool)
+    with pytest.raises(spoolraft.OutcomeUnknown):
+        client.send("q", "a")
+    assert pool.calls == [""]
+    until(lambda: client.send("q", "b") and pool.calls[-1])
+    assert len(pool.calls) < 50
+
+
+def test_a_server_without_features_gets_the_send(scripted: Callable[..., Scripted]) -> None:
+
+    server = scripted((201, {"Spooler-Message-Id": "1-1"}, b""), features=(501, {}, b""))
+    assert spoolraft.Client(server.url, "test").send("q", "a").id == "1-1"
+
+
+def test_a_forked_process_has_its_own_sessions(spool: Spool) -> None:
+    source = """
+import os, spoolraft
+client = spoolraft.Client()
+client.send("q", "before")
+child = os.fork()
+client.send("q", "after")
+print(client._transport._sessions._free[0].number, end="", flush=True)
+child and os.wait()
+"""
+    with spool.program(source, stdout=subprocess.PIPE) as process:
+        assert sorted(process.communicate()[0]) == ["1", "2"]
+
+
+PRODUCERS = {
+    "sync": """
+client = spoolraft.Client()
+for line in lines:
+    client.send(queue, line)
+""",
+    "async batch": "asyncio.run(spoolraft.AsyncClient().send_batch(queue, map(spoolraft.Message, lines)))",
+}
+
+
+@pytest.mark.skipif(os.environ.get("TEST_TIER") == "ci", reason="needs TEST_TIER=all: runs every case of faults test")
+@pytest.mark.parametrize("producer", PRODUCERS)
+def test_a_producer_without_keys_passes_the_fault_test(binary: Path, tmp_path: Path, producer: str) -> None:
+    (tmp_path / "sent").write_text("order-1\norder-2\norder-3\norder-4\n")
+    setup = "import asyncio, os, sys, spoolraft\nqueue, lines = os.environ['SPOOLER_QUEUE'], sys.stdin.read().split()\n"
+    command = [binary, "faults", "test", "--sent", tmp_path / "sent", "--parallel", "--outage", "1s", "--"]
+    env = {**os.environ, "PYTHONPATH": str(ROOT / "clients/python/src")}
+    subprocess.run([*command, sys.executable, "-B", "-c", setup + PRODUCERS[producer]], env=env, check=True)

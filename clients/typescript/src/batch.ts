@@ -1,5 +1,6 @@
 // Splits batches into requests, and retries single items.
 
+import type { SendCall } from "./calls.js";
 import { RefusedError, type SpoolraftError, UnavailableError } from "./errors.js";
 import { Failure, History, type Limits, type Pace } from "./retry.js";
 import { now } from "./time.js";
@@ -25,6 +26,8 @@ interface Traits {
 
 interface Item<T> extends Traits {
   value: T;
+  /** Its position in the call of its part. */
+  position: number;
   history: History;
   result?: Success | SpoolraftError;
 }
@@ -41,19 +44,28 @@ export class Batch<T> {
     private readonly transport: Transport,
     private readonly build: Build<T>,
     private readonly limits: Limits,
-    /** Returns a smaller form of the request for one value, if there is one. */
-    private readonly single?: (value: T) => Request<Outcomes> | undefined,
+    /** It is set if the values are messages. `single` returns a smaller form of the request for one, if there is any. */
+    private readonly messages?: { single(value: T): Request<Outcomes> | undefined },
   ) {}
 
   async run(values: T[], traits?: (value: T) => Traits): Promise<(Success | SpoolraftError)[]> {
     const items = values.map(
-      (value): Item<T> => ({ size: 0, idempotent: true, ...traits?.(value), value, history: new History() }),
+      (value): Item<T> => ({
+        size: 0,
+        idempotent: true,
+        ...traits?.(value),
+        value,
+        position: 0,
+        history: new History(),
+      }),
     );
     let outage: SpoolraftError | undefined;
     for (let start = 0; start < items.length && !outage; ) {
       const part = this.#fitting(items.slice(start, start + MAX_ITEMS), this.transport.batchBytes.size);
       start += part.length;
-      outage = await this.#runPart(part);
+      for (const [position, item] of part.entries()) item.position = position;
+      const keyed = part.every((item) => item.idempotent);
+      outage = await this.transport.sendCall(Boolean(this.messages), keyed, (send) => this.#runPart(part, send));
     }
     const unsent = `It was not sent, because an earlier request of the batch failed${outage ? `: ${outage.message}` : "."}`;
     return items.map((item) => item.result ?? new UnavailableError(unsent));
@@ -77,20 +89,20 @@ export class Batch<T> {
   }
 
   /** Returns an error if it gave up on a cluster that accepts no requests. */
-  async #runPart(part: Item<T>[]): Promise<SpoolraftError | undefined> {
+  async #runPart(part: Item<T>[], send?: SendCall): Promise<SpoolraftError | undefined> {
     const { transport } = this;
     const pace = transport.pace(this.limits);
     let pending = this.#withoutFailedGroups(part);
     while (pending.length > 0) {
       // A request that has failed may have been too large for the link.
       const sent = this.#fitting(pending, pace.attempts === 1 ? Infinity : transport.batchBytes.size);
-      const outcomes = await this.#attempt(sent, pace);
+      const outcomes = await this.#attempt(sent, pace, send);
       if (outcomes instanceof Failure && outcomes.tooLargeForProxy && sent.length > 1) {
         const weight = sent.reduce((sum, item) => sum + item.size + ITEM_WEIGHT, 0);
         transport.proxyLimit = Math.min(transport.proxyLimit, weight / 2);
         continue;
       }
-      const { repeat, last } = this.#record(sent, outcomes, pace);
+      const { repeat, last } = this.#record(sent, outcomes, pace, send);
       const rest = this.#withoutFailedGroups(pending.slice(sent.length));
       const late = pace.over && rest.some((item) => item.history.unknown); // It could miss the deduplication window.
       pending = [...repeat, ...rest];
@@ -102,13 +114,14 @@ export class Batch<T> {
     return undefined;
   }
 
-  async #attempt(items: Item<T>[], pace: Pace): Promise<Outcomes | Failure> {
+  async #attempt(items: Item<T>[], pace: Pace, send?: SendCall): Promise<Outcomes | Failure> {
     const began = now();
     const size = items.reduce((sum, item) => sum + item.size, 0);
-    const outcomes = await this.transport.attempt(this.build(items.map((item) => item.value)), pace);
+    const positions = items.map((item) => item.position);
+    const outcomes = await this.transport.attempt(this.build(items.map((item) => item.value)), pace, send, positions);
     const refusedAlone = outcomes instanceof Failure && outcomes.tooLargeForProxy && items.length === 1;
-    const single = refusedAlone && this.single?.(items[0].value);
-    if (single) return this.transport.attempt(single, pace);
+    const single = refusedAlone && this.messages?.single(items[0].value);
+    if (single) return this.transport.attempt(single, pace, send, positions);
     if (size === 0) return outcomes;
     if (!(outcomes instanceof Failure)) this.transport.batchBytes.fit(size, now() - began);
     else if (outcomes.timedOut || outcomes.error.status === 408) this.transport.batchBytes.shrink(size);
@@ -116,14 +129,19 @@ export class Batch<T> {
   }
 
   /** Returns the items to retry, and the failure that decides when. */
-  #record(items: Item<T>[], outcomes: Outcomes | Failure, pace: Pace): { repeat: Item<T>[]; last?: Failure } {
+  #record(
+    items: Item<T>[],
+    outcomes: Outcomes | Failure,
+    pace: Pace,
+    send?: SendCall,
+  ): { repeat: Item<T>[]; last?: Failure } {
     const repeat: Item<T>[] = [];
     let last: Failure | undefined;
     for (const [i, item] of items.entries()) {
       const outcome = outcomeAt(outcomes, i);
       item.result = outcome instanceof Failure ? item.history.record(outcome, pace) : outcome;
       if (!(outcome instanceof Failure) || this.#failedGroups.has(item.group)) continue;
-      if (outcome.mayRetry(item.idempotent)) {
+      if (outcome.mayRetry(item.idempotent, send)) {
         repeat.push(item);
         last = outcome;
       } else if (outcome.error.kind === "predecessor_failed" && last) {

@@ -47,7 +47,7 @@ export interface Settlement {
  * `P` maps the names of queues and topics to their payload types, as in `new Client<{ orders: Order }>()`.
  */
 export class Client<P extends object = AnyPayloads> extends Admin<P> {
-  /** Stores a message. Strings and bytes are stored as they are, and any other payload as JSON. */
+  /** Stores a message once, with retries. Strings and bytes are stored as they are, and any other payload as JSON. */
   async send<Q extends Name<P>>(queue: Q, payload: P[Q], options?: SendOptions): Promise<Sent> {
     return this.#send({ kind: "queue", name: queue }, payload, options);
   }
@@ -102,14 +102,16 @@ export class Client<P extends object = AnyPayloads> extends Admin<P> {
   ): Promise<(Sent | SpoolraftError)[]> {
     checkOptions(options, "signal");
     const single = (message: Encoded) => (fitsHeaders(message) ? this.requests.sendItem(to, message) : undefined);
-    const batch = new Batch<Encoded>(this.transport, (part) => this.requests.sendBatch(to, part), options, single);
+    const batch = new Batch<Encoded>(this.transport, (part) => this.requests.sendBatch(to, part), options, { single });
     const results = await batch.run(messages, ({ body, attributesHeader = "", keyed, fields }) => ({
       size: body.length + attributesHeader.length,
       idempotent: keyed,
       group: fields.group,
     }));
-    return results.map((result) =>
-      result instanceof SpoolraftError ? result : { id: String(result.id), duplicate: result.status === 200 },
+    return results.map((result, i) =>
+      result instanceof SpoolraftError
+        ? result
+        : { id: String(result.id), duplicate: messages[i].keyed && result.status === 200 },
     );
   }
 

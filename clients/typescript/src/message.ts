@@ -45,9 +45,9 @@ export interface Message<T = unknown> extends MessageOptions {
 export interface Sent {
   /** The id of the message, or of the publish. */
   id: string;
-  /** An earlier request or attempt had stored the message already. */
+  /** An earlier request or attempt had stored a message with this key already. */
   duplicate: boolean;
-  /** How many queues a publish reached. It is absent for a duplicate, a batch and attributes above 2 KiB. */
+  /** How many queues a publish reached. It is absent for a repeat, a batch and attributes above 2 KiB. */
   copies?: number;
 }
 

@@ -141,14 +141,15 @@ export class Requests {
       traceparent: fields.traceparent,
       "Message-Traceparent": fields.traceparent, // HTTP instrumentation replaces the standard header.
     };
-    return { ...post(this.#sendPath(to), readSent), headers, body, idempotent: keyed };
+    const read = (response: Response) => readSent(response, keyed);
+    return { ...post(this.#sendPath(to), read), headers, body, idempotent: keyed, stores: true };
   }
 
   ackAndSend(lease: string, to: Destination, message: Encoded): Request<Sent> {
-    const { headers, body } = this.send(to, message);
+    const { headers, body, read } = this.send(to, message);
     const target = to.kind === "queue" ? "Spooler-Queue" : "Spooler-Topic";
     return {
-      ...post(`${this.spool}/ack-and-send`, readSent, { repeatable: "true" }),
+      ...post(`${this.spool}/ack-and-send`, read, { repeatable: "true" }),
       headers: { ...headers, "Spooler-Lease": lease, [target]: segment(to.kind, to.name) },
       body,
     };
@@ -164,7 +165,8 @@ export class Requests {
 
   /** Returns a plain send that reads like a batch of one. It is smaller, because it needs no base64. */
   sendItem(to: Destination, message: Encoded): Request<Outcomes> {
-    return { ...this.send(to, message), read: (response) => [{ id: readSent(response).id, status: response.status }] };
+    const send = this.send(to, message);
+    return { ...send, read: (response) => [{ id: send.read(response).id, status: response.status }] };
   }
 
   /** Always receives a batch, because headers cannot carry large attributes. */
@@ -254,10 +256,10 @@ function truncate(reason: string): string {
   return bytes.toString("utf8", 0, bytes.write(reason));
 }
 
-function readSent({ status, headers }: Response): Sent {
+function readSent({ status, headers }: Response, keyed: boolean): Sent {
   const { "spooler-message-id": id, "spooler-copies": copies } = headers;
   assert(id, "The id is missing.");
-  return { id, duplicate: status === 200, ...(copies && { copies: Number(copies) }) };
+  return { id, duplicate: keyed && status === 200, ...(copies && { copies: Number(copies) }) };
 }
 
 function readInspected<T>({ headers, body }: Response): Inspected<T> {

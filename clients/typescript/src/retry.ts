@@ -1,5 +1,6 @@
 // The rules for retries.
 
+import { FORGOTTEN, type SendCall } from "./calls.js";
 import { classNamed, OutcomeUnknownError, RefusedError, type SpoolraftError, UnavailableError } from "./errors.js";
 import { clamp, now, sleepUntil } from "./time.js";
 
@@ -75,11 +76,13 @@ export class Failure {
   }
 
   get tryElsewhere(): boolean {
-    return this.error.foreign || this.error.status === 0 || this.error.status >= 500;
+    const mayBeBehind = this.error.kind === FORGOTTEN; // Such a node issues old tickets.
+    return this.error.foreign || this.error.status === 0 || this.error.status >= 500 || mayBeBehind;
   }
 
-  mayRetry(idempotent: boolean): boolean {
-    return this.retryable && (idempotent || !this.unknown);
+  mayRetry(idempotent: boolean, send?: SendCall): boolean {
+    if (send?.mayRestart(this.error)) return true;
+    return this.retryable && (idempotent || Boolean(send?.name) || !this.unknown);
   }
 }
 
@@ -137,7 +140,8 @@ export class Pace {
     this.#untrustedInARow = failure.untrusted && tried > 0 ? this.#untrustedInARow + 1 : 0;
     if (this.#untrustedInARow >= this.config.nodes.length) return false;
     if (!failure.tryElsewhere || (tried > 0 && tried % this.config.nodes.length === 0)) {
-      const pause = failure.retryable ? failure.error.retryAfterMs || this.#pause : ERROR_PAUSE;
+      const pause =
+        failure.retryable || failure.error.kind === FORGOTTEN ? failure.error.retryAfterMs || this.#pause : ERROR_PAUSE;
       const resume = now() + pause * (1 + Math.random() / 2);
       this.#pause = Math.min(2 * this.#pause, LONGEST_PAUSE);
       if (failure.timedOut) this.timeout = Math.min(2 * this.timeout, this.config.timeoutMs);

@@ -1,5 +1,6 @@
 // Failover between nodes.
 
+import { FORGOTTEN, type SendCall, Sessions } from "./calls.js";
 import type { Config } from "./config.js";
 import { OutcomeUnknownError, RefusedError, UnavailableError } from "./errors.js";
 import { SHORTCUT_TIMEOUT, Shortcut } from "./leader.js";
@@ -17,6 +18,25 @@ export interface Request<T> extends Exchange {
   read(response: Response): T;
   /** A temporary error that the caller handles, so that it is not retried. */
   finalKind?: string;
+  /** It is a send or a publish, whose call is named. */
+  stores?: boolean;
+}
+
+const TICKET_HEADER = "spoolraft-ticket";
+
+function readTicket({ body, headers }: Response): string | undefined {
+  if (!Array.isArray(JSON.parse(body.toString()).features)) throw new TypeError("The features are missing.");
+  return headers[TICKET_HEADER];
+}
+
+/** Reports whether a request for a ticket may succeed later. 501 means that the server does not have the method. */
+function isOutage(status: number): boolean {
+  return status === 0 || status === 408 || status === 429 || (status >= 500 && status !== 501);
+}
+
+/** Returns the failure of a request, or those of its items. */
+function failuresIn(result: unknown): Failure[] {
+  return (Array.isArray(result) ? result : [result]).filter((part) => part instanceof Failure);
 }
 
 /** Sends requests to the nodes of one cluster. */
@@ -29,6 +49,7 @@ export class Transport {
   met = false;
   readonly #links: Record<string, Link>;
   readonly #shortcut: Shortcut;
+  readonly #sessions = new Sessions();
   readonly #turns = new Turns();
   readonly #warnings = new Set<string>();
   #node: number;
@@ -62,24 +83,65 @@ export class Transport {
   }
 
   /** Makes a request, and retries it if that may help and cannot make it take effect twice. */
-  async call<T>(request: Request<T>, pace: Pace, history = new History()): Promise<T> {
-    for (;;) {
-      const result = await this.attempt(request, pace);
-      if (!(result instanceof Failure)) return result;
-      const error = history.record(result, pace);
-      if (error.kind === request.finalKind || !result.mayRetry(request.idempotent)) throw error;
-      if (await pace.next(result)) continue;
-      if (pace.limits.signal?.aborted) error.cause = pace.limits.signal.reason;
-      throw error;
-    }
+  call<T>(request: Request<T>, pace: Pace, history = new History()): Promise<T> {
+    return this.sendCall(request.stores, request.idempotent, async (send) => {
+      for (;;) {
+        const result = await this.attempt(request, pace, send);
+        if (!(result instanceof Failure)) return result;
+        const error = history.record(result, pace);
+        if (error.kind === request.finalKind || !result.mayRetry(request.idempotent, send)) throw error;
+        if (await pace.next(result)) continue;
+        if (pace.limits.signal?.aborted) error.cause = pace.limits.signal.reason;
+        throw error;
+      }
+    });
   }
 
-  /** Makes one attempt. Receives, single settlements and renewals have no body, so they never wait behind sends. */
-  async attempt<T>(request: Request<T>, pace: Pace): Promise<T | Failure> {
+  /** Gives `run` a call, unless its requests store no messages or are never retried. */
+  sendCall<T>(stores: boolean | undefined, keyed: boolean, run: (send?: SendCall) => Promise<T>): Promise<T> {
+    return stores && this.config.retryForMs > 0 ? this.#sessions.call(keyed, run) : run();
+  }
+
+  /**
+   * Makes one attempt, for the messages at `positions` if it is part of a call. Receives, single settlements and
+   * renewals have no body, so they never wait behind sends.
+   */
+  async attempt<T>(request: Request<T>, pace: Pace, send?: SendCall, positions?: number[]): Promise<T | Failure> {
     if (!request.body) return this.#attempt(request, pace);
-    if (await this.#turns.take(pace)) return this.#attempt(request, pace).finally(() => this.#turns.pass());
+    if (await this.#turns.take(pace)) {
+      const result = send ? this.#attemptInCall(request, pace, send, positions) : this.#attempt(request, pace);
+      return result.finally(() => this.#turns.pass());
+    }
     const message = "The request was not sent, because the call ended while it waited behind others. Use batches.";
     return new Failure(new UnavailableError(message, { cause: pace.limits.signal?.reason }), { final: true });
+  }
+
+  /** It leaves `idempotent` alone, so that a send without a key waits out a silence patiently. */
+  async #attemptInCall<T>(request: Request<T>, pace: Pace, send: SendCall, positions?: number[]): Promise<T | Failure> {
+    if (send.needsName) {
+      const outage = this.#sessions.wantsTicket && (await this.#askForTicket(request, pace));
+      if (outage) return outage;
+      send.chooseName(this.#sessions.ticket);
+    }
+    const named = send.name && {
+      headers: { ...request.headers, "Spoolraft-Call": send.header(positions) },
+      query: { ...request.query, repeatable: send.reliesOnName ? "true" : undefined },
+    };
+    const result = await this.#attempt({ ...request, ...named }, pace);
+    for (const { error } of failuresIn(result)) send.note(error);
+    return result;
+  }
+
+  /** Returns a failure if the node is unavailable. The request is as patient as the send that it precedes. */
+  async #askForTicket({ idempotent }: Exchange, pace: Pace): Promise<Failure | undefined> {
+    const headers = { Prefer: "wait-for-ticket" };
+    const request = { method: "GET", path: "/v1/features", headers, idempotent, read: readTicket };
+    const result = await this.#attempt(request, pace);
+    const failed = result instanceof Failure;
+    if (failed && isOutage(result.error.status)) return result;
+    // After a refusal, the send goes ahead, because a proxy may forward only some paths.
+    this.#sessions.setTicket(failed ? undefined : result);
+    return undefined;
   }
 
   async #attempt<T>(request: Request<T>, pace: Pace): Promise<T | Failure> {
@@ -106,11 +168,12 @@ export class Transport {
     const response = await this.#links[address].exchange(request, timeout, pace);
     const result = response instanceof Failure ? response : this.#read(request, response);
     // A node without a leader responds to a batch with 200, and fails each item.
-    const parts: unknown[] = Array.isArray(result) ? result : [result];
-    if (parts.some((part) => part instanceof Failure && part.tryElsewhere)) {
+    if (failuresIn(result).some((failure) => failure.tryElsewhere)) {
       this.#shortcut.failed(address);
       if (address === current && this.#node === node) this.#node++; // Concurrent failures move on only once.
     }
+    const ticket = response instanceof Failure ? undefined : response.headers[TICKET_HEADER];
+    if (ticket || (result instanceof Failure && result.error.kind === FORGOTTEN)) this.#sessions.setTicket(ticket);
     if (result instanceof Failure) {
       this.met ||= result.error.status !== 0 && !result.error.foreign;
       result.receipt = request.query?.repeatable !== undefined;

@@ -28,12 +28,17 @@ export async function until(done) {
   }
 }
 
-/** Starts an HTTP server. `respond` also gets the number of the request, from 1. */
-export async function scripted(t, respond) {
+/**
+ * Starts an HTTP server. `respond` also gets the number of the request, from 1. It gets the requests for a ticket only
+ * with `features`. Otherwise they are refused, and not counted.
+ */
+export async function scripted(t, respond, { features = false } = {}) {
   const requests = [];
   const server = createServer(async (request, response) => {
     request.body = await buffer(request);
-    respond(request, response, requests.push(request));
+    const refuses = request.headers.prefer === "wait-for-ticket" && !features;
+    if (refuses) response.writeHead(404).end('{"message": "Not found."}');
+    else respond(request, response, requests.push(request));
   });
   server.keepAliveTimeout = 0;
   await once(server.listen(0, "127.0.0.1"), "listening");

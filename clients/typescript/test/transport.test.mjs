@@ -14,7 +14,7 @@ import { block, connect, scripted, stored, until } from "./rig.mjs";
 const keyed = { dedupKey: "k" };
 const healthy = (t) => scripted(t, (_, response) => stored(response));
 
-test("a send without a key fails over only if it certainly had no effect", async (t) => {
+test("a send with neither a key nor a ticket fails over only if it certainly had no effect", async (t) => {
   const cases = [
     [503, { "Retry-After": "1" }, '{"message": "No leader."}', undefined],
     [503, {}, '{"message": "A gateway timed out."}', "OutcomeUnknownError"],

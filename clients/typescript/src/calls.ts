@@ -1,0 +1,105 @@
+// Names the calls that store messages, so that the cluster recognizes their retries. It follows the rules in
+// docs/reference/http-calls.md.
+
+import { randomUUID } from "node:crypto";
+import { OutcomeUnknownError, type SpoolraftError } from "./errors.js";
+import { now } from "./time.js";
+
+export const FORGOTTEN = "call_forgotten";
+// After a node has had no ticket, the client pauses before it asks again. The pause doubles for servers that never have one.
+const FIRST_PAUSE = 250;
+const LONGEST_PAUSE = 10_000;
+
+/** Makes one call at a time. The cluster remembers only its latest. */
+class Session {
+  readonly name = randomUUID();
+  number = 0;
+}
+
+/** Holds what a client needs to name its calls. */
+export class Sessions {
+  ticket: string | undefined;
+  #notBefore = -Infinity;
+  #pause = FIRST_PAUSE;
+  readonly #free: Session[] = [];
+
+  get wantsTicket(): boolean {
+    return !this.ticket && now() >= this.#notBefore;
+  }
+
+  /** Records the ticket that a node has issued, or that it has none. */
+  setTicket(ticket: string | undefined): void {
+    this.ticket = ticket;
+    if (!this.wantsTicket) return;
+    this.#notBefore = now() + this.#pause;
+    this.#pause = Math.min(2 * this.#pause, LONGEST_PAUSE);
+  }
+
+  async call<T>(keyed: boolean, run: (call: SendCall) => Promise<T>): Promise<T> {
+    const call = new SendCall(this.#free, keyed);
+    try {
+      return await run(call);
+    } finally {
+      call.end();
+    }
+  }
+}
+
+/**
+ * A send, a publish or one part of a batch of them. All attempts have the same name. The first unknown outcome fixes
+ * that name, or its absence. Until then, a name that the cluster refuses is replaced. Afterwards, only a call whose
+ * messages all have keys can go on without it.
+ */
+export class SendCall {
+  name = "";
+  #inDoubt = false;
+  /** It is taken with the name, so that a call which waits for its turn holds none. */
+  #session: Session | undefined;
+
+  constructor(
+    private readonly free: Session[],
+    /** Every message has a key. */
+    private readonly keyed: boolean,
+  ) {}
+
+  get needsName(): boolean {
+    return !this.name && !this.#inDoubt;
+  }
+
+  /** A node that would ignore the name must refuse the next attempt. */
+  get reliesOnName(): boolean {
+    return this.#inDoubt && !this.keyed;
+  }
+
+  chooseName(ticket: string | undefined): void {
+    if (!ticket) return;
+    this.#session = this.free.pop() ?? new Session();
+    this.#session.number++;
+    this.name = `ticket=${ticket}; id=${randomUUID()}; session=${this.#session.name}; number=${this.#session.number}`;
+  }
+
+  /** Names a request with the messages at these ascending positions of the call. */
+  header(positions: readonly number[] = []): string {
+    if (positions.every((position, i) => position === i)) return this.name;
+    const firsts = positions.filter((position, i) => positions[i - 1] !== position - 1);
+    const lasts = positions.filter((position, i) => positions[i + 1] !== position + 1);
+    return `${this.name}; items=${firsts.map((first, i) => (first === lasts[i] ? first : `${first}-${lasts[i]}`))}`;
+  }
+
+  /** Reports whether an attempt failed only because of its name, and the next can do without that name. */
+  mayRestart(error: SpoolraftError): boolean {
+    return error.kind === FORGOTTEN && !this.reliesOnName;
+  }
+
+  /** Records the failure of an attempt, or of one of its messages. */
+  note(error: SpoolraftError): void {
+    this.#inDoubt ||= error instanceof OutcomeUnknownError;
+    if (!this.mayRestart(error)) return;
+    this.name = "";
+    this.#session = undefined; // A copy of this process may be using it.
+  }
+
+  end(): void {
+    if (this.#session) this.free.push(this.#session);
+  }
+}

@@ -38,14 +38,11 @@ func (osFiles) SyncDir(dir string) error { return durable.SyncDir(dir) }
 
 type osFile struct{ *os.File }
 
-// Sync drops the file from the page cache after a failure. The next attempt would otherwise find good payloads
-// there, which no fsync writes any more.
+// Sync also drops the file from the page cache. The kernel then reuses a few pages, which on a virtual machine is much cheaper
+// than allocating new ones. After a failure, the next attempt would also find good payloads there, which no fsync writes any more.
 func (f osFile) Sync() error {
-	err := f.File.Sync()
-	if err != nil {
-		rawdisk.Evict(f.Name())
-	}
-	return err
+	defer rawdisk.Evict(f.Name())
+	return f.File.Sync()
 }
 
 func (s *Store) makeDir() error {

@@ -44,8 +44,9 @@ type osFile interface {
 }
 
 // segmentFile makes appending to a segment cheaper, and does not change what the segment holds. It uses
-// two techniques:
+// three techniques:
 //
+//   - It syncs without the file's times, whose update would cost a commit of the file system's journal.
 //   - It writes zeros ahead of small entries. The first write to a preallocated block changes the file's
 //     metadata, which the fsync must then write too. With the zeros, one fsync writes that metadata for
 //     many entries. A small entry among large ones gets no zeros, because the next would overwrite them.
@@ -54,13 +55,14 @@ type osFile interface {
 //     allocating new pages. The data is dropped in small steps, because dropping a whole segment at once
 //     would delay sends.
 //
-// Both rely on the WAL only appending, and starting no write before the previous write is fsynced.
+// They rely on the WAL only appending, and starting no write before the previous write is fsynced.
 type segmentFile struct {
 	osFile
 	size    int64 // the file's size, which includes preallocated space
 	end     int64 // the end of the last write
 	zeroed  int64 // the end of the zeros that were written ahead of the entries
 	dropped int64
+	named   bool // whether the WAL's own Sync has succeeded, which also makes the file's name durable
 
 	meanWrite int // a moving average of the writes' sizes
 }
@@ -112,9 +114,14 @@ func (f *segmentFile) zeroAhead() {
 
 // Sync implements types.WritableFile.
 func (f *segmentFile) Sync() error {
-	if err := f.osFile.Sync(); err != nil {
+	sync := syncData
+	if !f.named {
+		sync = osFile.Sync
+	}
+	if err := sync(f.osFile); err != nil {
 		return err
 	}
+	f.named = true
 	if to := f.end - f.end%dropStepBytes; to > f.dropped {
 		DropCachedPages(f, f.dropped, to-f.dropped)
 		f.dropped = to

@@ -62,6 +62,10 @@ type ReceiveOptions struct {
 	// order. The default is 1.
 	PerGroup int
 
+	// Ahead is how many messages a batch may hold beyond its size, for a program that will start them in a moment. The
+	// cluster adds only messages that keep an attempt if the program crashes.
+	Ahead int
+
 	// Key is the receive key, for programs that retry receives themselves. Repeating a receive with the same
 	// key returns the same leases. Generate the key with [crypto/rand.Text]. Reuse it until a receive returns
 	// messages or [ReceiveKeySpent], or until you call [Client.AbandonReceive]. If Key is empty, the
@@ -201,6 +205,9 @@ func (c *Client) receiveCall(queue, route string, o ReceiveOptions) call {
 func (c *Client) receiveBatchCall(queue string, max int, o ReceiveOptions) call {
 	k := c.receiveCall(queue, "/recv-batch", o)
 	k.query.Set("max", strconv.Itoa(max))
+	if o.Ahead != 0 {
+		k.header.Set("Spoolraft-Ahead", strconv.Itoa(o.Ahead))
+	}
 	k.header.Set("Accept", typeBatch+";traceparent=1;metadata=1;routing=1;stable=1;priority=1")
 	return k
 }

@@ -90,6 +90,9 @@ func (a *author) command(t *rapid.T) fsm.Command {
 	if isRepeat := slices.Contains(a.settled, c); !isRepeat {
 		a.addOrderOptions(t, &c)
 	}
+	if c.Op == fsm.OpReceiveMany && (a.preview.Rules() >= 34 || seldom(t, "slots too early", 20)) {
+		c.Slots = oneOf[uint32](t, "slots", 0, 1, 0, 2, 1_001)
+	}
 	if c.Op == fsm.OpOpenJob && (a.preview.Rules() >= 34 || seldom(t, "reason too early", 20)) {
 		c.ByReason = reasonFilter(t)
 	}

@@ -42,6 +42,7 @@ const (
 	optAddress
 	optCall // Call, CallItem
 	optByReason
+	optSlots
 
 	allOptions = 1<<iota - 1
 )
@@ -88,6 +89,7 @@ var optionTable = [...]struct {
 	{option: optAddress, since: AbandonedLeases},
 	{option: optCall, since: Calls},
 	{option: optByReason, since: ReasonJobs},
+	{option: optSlots, since: FetchingAhead},
 }
 
 // needs returns the highest log version of the options, or 0 if there are none.
@@ -143,7 +145,7 @@ func (c *Command) options() optionSet {
 	case OpReceive, OpReceiveMany:
 		many := c.Op == OpReceiveMany
 		return optLease.when(c.HasLease) | optReceiveKey.when(c.ReceiveKey != Fingerprint{}) |
-			optPerGroup.when(many && c.PerGroup > 1) | optNoFailedState.when(many && c.NoFailedState) |
+			optPerGroup.when(many && c.PerGroup > 1) | optNoFailedState.when(many && c.NoFailedState) | optSlots.when(many && c.Slots > 0) |
 			optWaited.when(c.WaitedMs > 0) | optMayAbandon.when(c.MayAbandon) | optAddress.when(c.AddressHash != 0)
 	case OpRenew:
 		return optLease.when(c.HasLease) | optLate.when(c.Late && c.NoFailedState) | optNoFailedState.when(c.NoFailedState)

@@ -129,6 +129,7 @@ func (q *queue) deliver(all []Delivery, c *Command, r *response) []Delivery {
 		return all
 	}
 	var next choice
+	slots := cmp.Or(int(c.Slots), r.count)
 	for bytesLeft := int64(c.MaxBytes); len(all) < r.count; {
 		nextMicros, waitMicros := q.allowance(r.nowMs)
 		if waitMicros > 0 {
@@ -145,7 +146,9 @@ func (q *queue) deliver(all []Delivery, c *Command, r *response) []Delivery {
 			continue
 		}
 		bytesLeft -= int64(next.x.payload.size())
-		if fits := len(all) < limit && (bytesLeft >= 0 || len(all) == 0); !next.found || !fits {
+		fits := len(all) < limit && (bytesLeft >= 0 || len(all) == 0)
+		isAhead := len(all) >= slots
+		if !next.found || !fits || isAhead && !q.mayWaitUnstarted(&next.x, r) {
 			break
 		}
 
@@ -157,6 +160,13 @@ func (q *queue) deliver(all []Delivery, c *Command, r *response) []Delivery {
 		q.endLeases(all, r.nowMs)
 	}
 	return all
+}
+
+// mayWaitUnstarted reports whether x may be fetched ahead. If its consumer crashes, x must come back, and keep all but
+// one of its attempts.
+func (q *queue) mayWaitUnstarted(x *message, r *response) bool {
+	comesBack := r.untilMs != 0 && (q.settings.UnlimitedRetries || q.settings.MaxRetries > 0)
+	return comesBack && x.retries == 0
 }
 
 // open applies the overdue expiries that could change the order of delivery, and completes the terms of r. It

@@ -215,6 +215,9 @@ const (
 
 	// ReasonJobs adds [Job.ByReason], [Job.Leased] and [Job.Blocker].
 	ReasonJobs Version = 34
+
+	// FetchingAhead adds [Command.Slots].
+	FetchingAhead Version = 34
 )
 
 // laterOps maps each command after [BaseVersion] to the version that introduced it.

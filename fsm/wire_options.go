@@ -82,6 +82,9 @@ func appendOptions(dst []byte, c *Command, set optionSet) []byte {
 	if set&optByReason != 0 {
 		dst = appendBool(appendString(dst, c.ByReason.Text), c.ByReason.Partial)
 	}
+	if set&optSlots != 0 {
+		dst = binary.AppendUvarint(dst, uint64(c.Slots))
+	}
 	return dst
 }
 
@@ -175,6 +178,9 @@ func (d *decoder) options(c *Command) {
 	}
 	if set&optByReason != 0 && c.JobOrder != nil {
 		c.ByReason = ReasonFilter{d.String(MaxPayloadBytes), d.Bool()} // Rejecting a text that is too long is the state machine's job.
+	}
+	if set&optSlots != 0 {
+		c.Slots = d.Uint32()
 	}
 	d.expect(set != 0 && set == c.options())
 }

@@ -150,11 +150,18 @@ func receiveBatch(c *request) *problem {
 	if c.query.given&paramMax.bit() == 0 {
 		return badRequest("The query parameter max, the maximum number of messages to receive, is missing")
 	}
-	count := uint32(c.query.max)
+	ahead, p := c.readAhead()
+	if p != nil {
+		return p
+	}
+	count := min(uint32(c.query.max)+ahead, fsm.MaxReceiveCount)
 	maxBytes := max(c.s.maxPayloadBytes, min(int64(count)*c.s.maxPayloadBytes, c.s.maxDeliveredBytes))
 	return c.receiveWith(maxBytes, func(ctx context.Context) (fsm.Result, error) {
-		if c.hasReceiveOptions() {
+		if c.hasReceiveOptions() || ahead > 0 {
 			command := c.receiveCommand(fsm.OpReceiveMany)
+			if ahead > 0 {
+				command.Slots = uint32(c.query.max)
+			}
 			command.Count, command.MaxBytes = count, uint32(c.s.maxDeliveredBytes)
 			return c.s.broker.ReceiveWith(ctx, command)
 		}

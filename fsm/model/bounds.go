@@ -44,6 +44,9 @@ func (m *Model) wellFormed(c *fsm.Command) bool {
 	if c.Priority > 9 || m.rules < 31 && c.Priority != 0 {
 		return false
 	}
+	if c.Op == fsm.OpReceiveMany && c.Slots > 0 && m.rules < 34 {
+		return false
+	}
 	if c.Op == fsm.OpOpenJob && c.JobOrder != nil && c.ByReason != (fsm.ReasonFilter{}) && m.rules < 34 {
 		return false
 	}

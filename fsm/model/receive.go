@@ -46,6 +46,9 @@ func (m *Model) receive(c *fsm.Command) fsm.Result {
 		if len(granted) > companions || len(granted) > 0 && bytes > int(c.MaxBytes) {
 			break
 		}
+		if c.Slots > 0 && len(granted) >= int(c.Slots) && !q.survivesCrash(c, msg) {
+			break
+		}
 		out.room = min(out.room-1, companions-len(granted))
 		if msg.suspectFor(c) {
 			q.lastSuspect, out.hasSuspect = msg.number, true
@@ -86,6 +89,15 @@ func (m *Model) receive(c *fsm.Command) fsm.Result {
 	r := m.deliver(q, c, granted)
 	r.ID = cmp.Or(gained, r.ID)
 	return r
+}
+
+// survivesCrash reports whether a message would lose only its first attempt if its lease from c were never settled.
+func (q *queue) survivesCrash(c *fsm.Command, msg *message) bool {
+	seconds := q.settings.LeaseTimeoutSeconds
+	if c.HasLease {
+		seconds = c.LeaseSeconds
+	}
+	return seconds > 0 && msg.retries == 0 && (q.settings.MaxRetries >= 1 || q.settings.UnlimitedRetries)
 }
 
 // response describes a receive that is being filled.

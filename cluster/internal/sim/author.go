@@ -222,6 +222,7 @@ func (a *author) receive() fsm.Command {
 	if !a.oneIn(4) {
 		c.Op, c.Count, c.MaxBytes = fsm.OpReceiveMany, oneOf[uint32](a.dice, 1, 3, 8, fsm.MaxReceiveCount), uint32(a.below(oneOf(a.dice, 500, fsm.MaxPayloadBytes)))
 		c.PerGroup, c.NoFailedState = uint32(a.below(4)), a.oneIn(8)
+		c.Slots = oneOf[uint32](a.dice, 0, 0, 0, 2)
 	}
 	if since(a, fsm.AbandonedLeases, a.oneIn(2)) {
 		c.AddressHash, c.WaitedMs = uint32(a.below(3)), oneOf[uint32](a.dice, 0, 1500, 20_000)

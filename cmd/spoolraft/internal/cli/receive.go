@@ -5,9 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
 	"io"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -52,6 +50,7 @@ type receiver struct {
 	stdout, stderr io.Writer
 	first          *client.Client // the client for each new receive; it does not retry unless --follow is set
 	patient        *client.Client // a client that always retries; used to ack or release messages, and to repeat a receive whose response was lost
+	toFile         bool           // whether the output is a file, which neither stalls nor drops what it has taken, as a pipe can
 	printed        int
 	grouped        bool // whether any printed message belongs to an ordered group
 }
@@ -69,6 +68,8 @@ If it is interrupted or cannot print a message, it releases that message.
 
 --ack acknowledges a message as soon as it is printed, even if it is still waiting in a
 pipe. To acknowledge a message only after it has been processed, use "spoolraft work".
+Output to a file is much faster, because it takes up to 1,000 messages at a time. If the
+command is killed, that many can be delivered again.
 
 A rate limit is waited out within --wait. If fewer than --count messages arrive, the command
 reports what the queue still holds. An ordered group delivers no more than --per-group
@@ -106,6 +107,7 @@ interrupted, and waits for a cluster that is unreachable.
 			return err
 		}
 		r.queue, r.stdout, r.stderr, r.first, r.patient = args[0], c.OutOrStdout(), c.ErrOrStderr(), api, api
+		r.toFile = term.IsFile(r.stdout)
 		if !r.follow {
 			r.retry(repeatFor, r.stderr)
 			r.patient = api.WithRetries(r.retryFor, time.Duration(r.timeout), r.onRetry)
@@ -230,6 +232,14 @@ func (r *receiver) request(ctx context.Context, api *client.Client, key string) 
 	}
 }
 
+// wanted returns the most messages that the next receive may get.
+func (r *receiver) wanted() int {
+	if r.follow {
+		return batchItems
+	}
+	return min(r.count-r.printed, batchItems)
+}
+
 func (r *receiver) requestOnce(ctx context.Context, api *client.Client, key string, wait time.Duration) ([]*client.Delivery, error) {
 	o := client.ReceiveOptions{Wait: wait, LeaseFor: time.Duration(r.leaseFor), PerGroup: r.perGroup, Key: key}
 	// Receive a single message unless the flags require a batch. The leases of a batch could expire while a
@@ -239,9 +249,12 @@ func (r *receiver) requestOnce(ctx context.Context, api *client.Client, key stri
 	case r.follow:
 		size = r.perGroup
 	case r.perGroup > 1 || r.receiveKey != "":
-		size = min(r.count-r.printed, batchItems)
+		size = r.wanted()
 	}
-	if size > 1 {
+	if r.toFile {
+		o.Ahead = r.wanted() - size
+	}
+	if size+o.Ahead > 1 {
 		return api.ReceiveBatchWith(ctx, r.queue, size, o)
 	}
 	o.PerGroup = 0
@@ -252,77 +265,14 @@ func (r *receiver) requestOnce(ctx context.Context, api *client.Client, key stri
 	return []*client.Delivery{d}, err
 }
 
-// handle prints the deliveries in order, and acknowledges each if r.ack is set. It releases the messages
-// that it does not print. Once ctx is canceled, handle starts no further message. Once the context named
-// finishing is canceled, handle also abandons the current message.
-func (r *receiver) handle(ctx, finishing context.Context, deliveries []*client.Delivery) error {
-	defer func() { r.release(deliveries) }()
-	for len(deliveries) > 0 && ctx.Err() == nil {
-		d := deliveries[0]
-		if err := r.printUntil(finishing, d); err != nil {
-			return exit.Partly(err, "message %s was not printed in full", d.ID)
-		}
-		deliveries = deliveries[1:]
-		r.printed++
-		r.grouped = r.grouped || d.Group != ""
-		if !r.ack {
-			continue
-		}
-		if err := r.patient.Ack(finishing, d.Lease); err != nil {
-			return exit.Partly(err, "message %s was printed, but may be delivered again because its ack failed", d.ID)
-		}
-	}
-	return nil
-}
-
-// printUntil prints a message. Printing blocks if the reader of the output has stalled, so printUntil
-// returns an error as soon as ctx is canceled.
-func (r *receiver) printUntil(ctx context.Context, d *client.Delivery) error {
-	done, first := make(chan error, 1), r.printed == 0
-	go func() { done <- r.print(d, first) }()
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return errors.New("the command was interrupted while nothing was reading its output")
-	}
-}
-
-var separators = strings.NewReplacer(`\n`, "\n", `\t`, "\t", `\0`, "\x00", `\\`, `\`)
-
-func (r *receiver) print(d *client.Delivery, first bool) error {
-	switch {
-	case r.raw:
-		_, err := r.stdout.Write(append(d.Payload, separators.Replace(r.separator)...))
-		return exit.OutputError(err)
-	case r.json:
-		stableID, _ := d.StableID() // A node always sends one.
-		return term.PrintJSON(r.stdout, deliveryJSON{
-			ID: d.ID, Retries: d.Retries, CreatedAt: term.Instant(d.CreatedAt, ""), Lease: d.Lease, LeaseExpiresAt: term.Instant(d.LeaseExpiresAt, ""),
-			Traceparent: d.Traceparent, StableID: stableID, FirstID: d.FirstID, FirstCreatedAt: term.Instant(d.FirstCreatedAt, ""),
-		}.with(d.Metadata, d.Payload))
-	case !first:
-		fmt.Fprintln(r.stdout)
-	}
-	rows := timed([][]string{{"Message", d.ID}, {"Retries", count(d.Retries)}}, "Created", d.CreatedAt)
-	if !r.ack {
-		rows = append(rows, []string{"Lease", d.Lease}, []string{"Lease ends", term.Instant(d.LeaseExpiresAt, "never")})
-	}
-	return printDelivery(r.stdout, rows, d.Traceparent, d.Metadata, d.Payload)
-}
-
 // release returns messages to the queue without counting a retry.
 func (r *receiver) release(deliveries []*client.Delivery) {
 	if len(deliveries) == 0 {
 		return
 	}
-	releases := make([]client.Settle, len(deliveries))
-	for i, d := range deliveries {
-		releases[i] = client.Settle{Lease: d.Lease, Op: client.OpRelease}
-	}
 	ctx, cancel := context.WithTimeout(context.Background(), releaseFor)
 	defer cancel()
-	if _, err := hurried(r.patient).SettleBatch(ctx, releases); err != nil {
+	if _, err := hurried(r.patient).SettleBatch(ctx, settlementsOf(deliveries, client.OpRelease)); err != nil {
 		term.Notef(r.stderr, "could not release the unprinted messages, so they return to the queue when their leases expire: %s", term.OneLine(err))
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -35,6 +37,39 @@ func TestFollow(t *testing.T) {
 	if code != exit.Done || stdout.String() != "one\ntwo\n" {
 		t.Errorf("exit code %d, printed %q, stderr %q", code, stdout.String(), stderr.String())
 	}
+}
+
+// A reader of a pipe may stop at any time, so only a file gets messages that were fetched ahead.
+func TestOnlyAFileGetsMessagesAhead(t *testing.T) {
+	t.Parallel()
+	s := newShell(t)
+	s.ok("queue create q")
+	lines := strings.Repeat("a\nb\nc\n", 500)
+	s.exits(exit.Done, "", lines, "send --lines q")
+	file, err := os.Create(filepath.Join(t.TempDir(), "received"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	var stderr bytes.Buffer
+	var requests atomic.Int64
+	node, _ := url.Parse(s.url)
+	counter := httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
+		requests.Add(1)
+		r.SetURL(node)
+	}})
+	defer counter.Close()
+	code := Run(t.Context(), strings.Fields(`recv q --count 1497 --ack --raw --separator \n --key k --api `+counter.URL), nil, file, &stderr)
+	received, _ := os.ReadFile(file.Name())
+	if c := s.counts("q"); code != exit.Done || string(received)+"a\nb\nc\n" != lines || c.Visible != 3 || c.Pending != 0 || requests.Load() > 10 {
+		t.Errorf("exit code %d, stderr %q, %d bytes in %d requests, %+v", code, stderr.String(), len(received), requests.Load(), c.Stats)
+	}
+	Run(t.Context(), s.args("recv --count 3 --ack --raw q"), nil, writerFunc(func(p []byte) (int, error) {
+		if leased := s.counts("q").Pending; leased != 1 {
+			t.Errorf("%d messages are leased for a pipe", leased)
+		}
+		return len(p), nil
+	}), &stderr)
 }
 
 // writerFunc adapts a function to io.Writer, so that a test can control how standard output behaves.

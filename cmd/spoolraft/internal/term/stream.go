@@ -33,3 +33,13 @@ func IsPipe(stream any) bool {
 
 // StandardStream is the file name that stands for standard input or output.
 const StandardStream = "-"
+
+// IsFile reports whether w is a regular file.
+func IsFile(w io.Writer) bool {
+	f, ok := w.(*os.File)
+	if !ok {
+		return false
+	}
+	info, err := f.Stat()
+	return err == nil && info.Mode().IsRegular()
+}

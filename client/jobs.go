@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/url"
 	"time"
@@ -34,7 +35,12 @@ type Job struct {
 	RestartRetention bool `json:"restartRetention,omitempty"` // has no effect, because RecoverAll always restarts the retention
 	IncludeLater     bool `json:"includeLater,omitempty"`     // for RecoverAll of delayed messages: also run those that were sent for later
 
-	Tenant string `json:"tenant,omitempty"` // selects only this tenant's messages; if it is empty, the job selects those of all tenants
+	// Tenant selects only this tenant's messages. If it is empty, the job selects those of all tenants. An empty string may
+	// be an unset variable, so DiscardAll then needs AllTenants, unless the queue is known to have no tenants.
+	Tenant     string `json:"tenant,omitempty"`
+	AllTenants bool   `json:"-"`
+
+	ReasonFilter
 
 	// FirstID and LastID, if both are set, select only the messages with ids in this inclusive
 	// range. The server does not return them.
@@ -42,11 +48,13 @@ type Job struct {
 	LastID  string `json:"lastId,omitempty"`
 
 	Status   string    `json:"status"`            // running, done, stopped, or target_gone
-	Expected int64     `json:"expected"`          // the estimated number of messages to process
+	Expected int64     `json:"expected"`          // the estimated number of messages to process; with a ReasonFilter, the caller may set its own count
 	Done     int64     `json:"done"`              // the number of messages processed
 	Skipped  int64     `json:"skipped,omitempty"` // messages that could not be moved, or that RecoverAll left for later
 	OpenedAt time.Time `json:"openedAt"`
 	EndedAt  time.Time `json:"endedAt"`
+
+	WhySkipped string `json:"whySkipped,omitempty"` // sentences that say why the job has left messages alone
 }
 
 // Running reports whether the job has not ended yet.
@@ -59,6 +67,12 @@ func (c *Client) jobPath(queue, id string) string {
 // OpenJob starts a job. If the queue already has a different job with the same id, OpenJob fails with
 // [JobExists].
 func (c *Client) OpenJob(ctx context.Context, queue string, j Job) (Job, error) {
+	if err := c.checkTenantOf(ctx, queue, j); err != nil {
+		return Job{}, err
+	}
+	if j.ReasonFilter == (ReasonFilter{}) {
+		j.Expected = 0
+	}
 	body := struct {
 		Action           string `json:"action"`
 		State            string `json:"state,omitempty"`
@@ -71,8 +85,23 @@ func (c *Client) OpenJob(ctx context.Context, queue string, j Job) (Job, error) 
 		FirstID          string `json:"firstId,omitempty"`
 		LastID           string `json:"lastId,omitempty"`
 		IncludeLater     bool   `json:"includeLater,omitempty"`
-	}{j.Action, j.State, j.To, j.AsOf, j.ToOrigin, j.PerSecond, j.RestartRetention, j.Tenant, j.FirstID, j.LastID, j.IncludeLater}
+		Expected         int64  `json:"expected,omitempty"`
+		ReasonFilter
+	}{j.Action, j.State, j.To, j.AsOf, j.ToOrigin, j.PerSecond, j.RestartRetention, j.Tenant, j.FirstID, j.LastID, j.IncludeLater, j.Expected, j.ReasonFilter}
 	return fetch[Job](ctx, c, call{effect: once, method: http.MethodPut, path: c.jobPath(queue, j.ID)}.withJSON(body))
+}
+
+// checkTenantOf keeps an empty Tenant from discarding every tenant's messages.
+func (c *Client) checkTenantOf(ctx context.Context, queue string, j Job) error {
+	if j.Action != DiscardAll || j.Tenant != "" || j.AllTenants {
+		return nil
+	}
+	q, err := c.QueueCounts(ctx, queue)
+	e, isRefusal := errors.AsType[*Error](err)
+	if mayNotRead := isRefusal && e.Status == http.StatusForbidden; mayNotRead || q.Stats.Tenants > 0 {
+		return invalid(errors.New("a job without a Tenant needs AllTenants to discard the messages of every tenant"))
+	}
+	return err
 }
 
 // Job returns a job and its progress.

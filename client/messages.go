@@ -54,6 +54,8 @@ type MessageList struct {
 	Handles bool
 	Tenant  string // only this tenant's messages; empty for all
 	Group   string // only this group's messages; empty for all
+
+	ReasonFilter // not for [Client.SearchMessages]
 }
 
 // Messages lists the messages of a queue by id, without payloads.
@@ -66,6 +68,7 @@ func (l MessageList) query() url.Values {
 	set(q, "state", l.State)
 	set(q, "tenant", l.Tenant)
 	set(q, "group", l.Group)
+	l.addTo(q)
 	if l.Handles {
 		q.Set("handle", "true")
 	}

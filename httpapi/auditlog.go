@@ -21,6 +21,8 @@ func (c *request) audited() bool {
 		return true
 	case c.sqs != nil && c.problem == nil && c.sqs.FoundExisting():
 		return false
+	case op.previews:
+		return false
 	case op.method == http.MethodGet:
 		return op.path == clusterPath+"/backup"
 	case op.command != 0:
@@ -80,6 +82,9 @@ func (s *Server) logAudit(c *request) {
 		about("to", j.To)
 		about("tenant", j.Tenant)
 		about("asOf", formatPoint(j.AsOf))
+		if j.ByReason.Text != "" { // The text may name a person, like a payload.
+			attrs = append(attrs, slog.Bool("byReason", true))
+		}
 		if j.ToOrigin {
 			attrs = append(attrs, slog.Bool("toOrigin", true))
 		}

@@ -30,6 +30,10 @@ type jobJSON struct {
 	IncludeLater     bool   `json:"includeLater,omitempty"`
 	Skipped          uint64 `json:"skipped,omitempty"`
 	Tenant           string `json:"tenant,omitempty"`
+
+	Reason         string `json:"reason,omitempty"`
+	ReasonContains string `json:"reasonContains,omitempty"`
+	WhySkipped     string `json:"whySkipped,omitempty"`
 }
 
 var (
@@ -38,15 +42,48 @@ var (
 )
 
 func jobOf(j *fsm.Job) jobJSON {
-	return jobJSON{
+	out := jobJSON{
 		ID: j.ID, Action: actionNames[j.Action], State: stateNames[j.State], To: j.To, Status: jobStatusNames[j.Status],
 		Expected: j.Expected, Done: j.Done, OpenedAt: format.Time(j.OpenedAtMs), EndedAt: format.OptionalTime(j.EndedAtMs),
 		ToOrigin: j.ToOrigin, PerSecond: j.PerSecond, RestartRetention: j.RestartRetention, Skipped: j.Skipped, Tenant: j.Tenant,
-		IncludeLater: j.IncludeLater,
+		IncludeLater: j.IncludeLater, WhySkipped: whySkipped(j),
 	}
+	if j.ByReason.Partial {
+		out.ReasonContains = j.ByReason.Text
+	} else {
+		out.Reason = j.ByReason.Text
+	}
+	return out
 }
 
-var jobFields = []string{"action", "state", "to", "asOf", "toOrigin", "perSecond", "restartRetention", "tenant", "firstId", "lastId", "includeLater"}
+// whySkipped has a sentence for each cause for which a job has left messages alone.
+func whySkipped(j *fsm.Job) string {
+	var sentences []string
+	add := func(messages uint64, cause string) {
+		if messages > 0 {
+			sentences = append(sentences, fmt.Sprintf("Skipped %d %s.", messages, cause))
+		}
+	}
+	if j.Action != fsm.ActionMove {
+		add(j.Skipped, "sent for later")
+	} else {
+		add(j.Skipped-j.Blocked, "whose original queue is unknown, missing, draining or this one")
+		add(j.Leased, "in flight")
+	}
+	if j.Blocker != 0 {
+		blocker := format.ID(fsm.MessageID{Queue: j.AsOf.Last.Queue, Message: j.Blocker})
+		add(j.Blocked-j.Leased, "behind an earlier message of the same group, the first of them behind "+blocker+", which must leave first")
+	} else { // Before the log version ReasonJobs, a job does not tell these two apart.
+		add(j.Blocked-j.Leased, "in flight or behind an earlier message of the same group")
+	}
+	if wasCounted := j.ByReason.Text != ""; wasCounted && j.Status == fsm.JobDone {
+		add(j.Expected-min(j.Expected, j.Done+j.Skipped), "that changed or left the queue after the count")
+	}
+	return strings.Join(sentences, " ")
+}
+
+var jobFields = []string{"action", "state", "to", "asOf", "toOrigin", "perSecond", "restartRetention", "tenant", "firstId", "lastId", "includeLater",
+	"reason", "reasonContains", "expected"}
 
 // readJob parses the body of a job request into a command.
 func readJob(body string, to *fsm.Command) *problem {
@@ -73,6 +110,12 @@ func readJob(body string, to *fsm.Command) *problem {
 			return input.Bool("field restartRetention", value, &to.RestartRetention)
 		case "includeLater":
 			return input.Bool("field includeLater", value, &to.IncludeLater)
+		case "reason", "reasonContains":
+			if err := setReason(&to.ByReason, text, jobFields[field] == "reasonContains"); err != nil {
+				return input.Errorf("The field %s %v", jobFields[field], err)
+			}
+		case "expected":
+			to.Expected, ok = input.ParseNumber(value, 0, maxQuota)
 		case "firstId":
 			first, ok = parseID(text)
 		case "lastId":
@@ -83,12 +126,13 @@ func readJob(body string, to *fsm.Command) *problem {
 		}
 		if !ok {
 			return input.Errorf("The field %s must be %s", jobFields[field], map[string]string{
-				"action":  "discard, recover or move",
-				"state":   "failed, visible or delayed, or be omitted to select all messages",
-				"to":      "the name of another queue",
-				"asOf":    "the asOf value from the queue's statistics, or be omitted to use the current time",
-				"firstId": "a message id",
-				"lastId":  "a message id",
+				"action":   "discard, recover or move",
+				"state":    "failed, visible or delayed, or be omitted to select all messages",
+				"to":       "the name of another queue",
+				"asOf":     "the asOf value from the queue's statistics, or be omitted to use the current time",
+				"expected": "the number of messages that you have counted",
+				"firstId":  "a message id",
+				"lastId":   "a message id",
 			}[jobFields[field]])
 		}
 		return nil
@@ -207,6 +251,21 @@ func expected(s *fsm.Stats, c *fsm.Command) uint64 {
 	return s.Total
 }
 
+// countFor returns how many messages of a queue with the given statistics a job will process.
+func (c *request) countFor(command *fsm.Command, counts *fsm.Stats) (_ uint64, p *problem) {
+	if command.ByReason.Text != "" {
+		answer, p := c.readReasons(command.State, command.Tenant, command.ByReason)
+		return answer.Reasons.Messages, p
+	}
+	if command.Tenant != "" {
+		counts, p = c.tenantStats(counts, command.Tenant)
+		if p != nil {
+			return 0, p
+		}
+	}
+	return expected(counts, command), nil
+}
+
 func putJob(c *request) *problem {
 	command := &fsm.Command{Op: fsm.OpOpenJob, Spool: c.spool, Queue: c.queue, Name: c.document, JobOrder: &fsm.JobOrder{}}
 	if p := readJob(c.payload, command); p != nil {
@@ -226,13 +285,12 @@ func putJob(c *request) *problem {
 	if number := q.Stats.AsOf.Last.Queue; command.AsOf.Changes > 0 && command.AsOf.Last.Queue == shortQueue(number) {
 		command.AsOf.Last.Queue = number
 	}
-	counts := &q.Stats
-	if command.Tenant != "" {
-		if counts, p = c.tenantStats(counts, command.Tenant); p != nil {
+	if command.Expected == 0 {
+		command.Expected, p = c.countFor(command, &q.Stats)
+		if p != nil {
 			return p
 		}
 	}
-	command.Expected = expected(counts, command)
 	if r := command.Range; r != (fsm.IDRange{}) {
 		if r.Queue != q.Stats.AsOf.Last.Queue {
 			return badRequest("The fields firstId and lastId are the ids of messages of another queue")

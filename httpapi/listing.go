@@ -179,7 +179,7 @@ func listMessages(c *request) *problem {
 func (c *request) messagesQuery() fsm.Query {
 	return fsm.Query{
 		Kind: fsm.QueryMessages, Queue: c.queue, State: c.query.state, Tenant: c.query.tenant, Group: c.query.group,
-		Limit: c.query.limit, AfterMessage: c.query.afterID.Message,
+		Limit: c.query.limit, AfterMessage: c.query.afterID.Message, ByReason: c.query.reason,
 	}
 }
 

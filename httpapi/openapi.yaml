@@ -189,6 +189,37 @@ paths:
         "500": { $ref: "#/components/responses/Unconfirmed" }
         "503": { $ref: "#/components/responses/Unavailable" }
 
+  /v1/spools/{spool}/losses:
+    post:
+      operationId: getSpoolLosses
+      tags: [spools]
+      summary: Ask what a change or the deletion of a spool would delete or forget.
+      description: Requires the scope `admin`. The body is that of the change. Nothing is changed.
+      parameters:
+        - $ref: "#/components/parameters/spoolName"
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/SpoolPatch" }
+            example: { maxQueues: 10 }
+      responses:
+        "200":
+          description: The losses.
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" } }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/Losses" }
+              example: { update: [], delete: [deletes all of its schedules (2)] }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "408": { $ref: "#/components/responses/SlowBody" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "500": { $ref: "#/components/responses/Unconfirmed" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+
   /v1/spools/{spool}/queues:
     get:
       operationId: listQueues
@@ -540,14 +571,48 @@ paths:
         "500": { $ref: "#/components/responses/Unconfirmed" }
         "503": { $ref: "#/components/responses/Unavailable" }
 
+  /v1/spools/{spool}/queues/{queue}/losses:
+    post:
+      operationId: getQueueLosses
+      tags: [queues]
+      summary: Ask what a change or the deletion of a queue would delete or forget.
+      description: Requires the scope `admin`. The body is that of the change. Nothing is changed.
+      parameters:
+        - $ref: "#/components/parameters/spoolName"
+        - $ref: "#/components/parameters/queueName"
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/SettingsPatch" }
+            example: { maxRetries: 3 }
+      responses:
+        "200":
+          description: The losses.
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" } }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/Losses" }
+              example: { update: [], delete: [deletes all of its messages (200 now)] }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "402": { $ref: "#/components/responses/Suspended" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "408": { $ref: "#/components/responses/SlowBody" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "500": { $ref: "#/components/responses/Unconfirmed" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+
   /v1/spools/{spool}/queues/{queue}/messages:
     get:
       operationId: listMessages
       tags: [messages]
       summary: List the messages of a queue, oldest first, without their payloads.
       description: |
-        Requires the scope `read`. The request also accepts the query parameter `group`, which lists only that group's messages. It is not among
-        the parameters below, because a new one would change the signature of generated methods.
+        Requires the scope `read`. The request also accepts the query parameter `group`, which lists only that group's messages, and
+        the query parameter `reason` or the query parameter `reasonContains`, as in `listReasons`. They are not among the parameters below,
+        because a new one would change the signature of generated methods.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/queueName"
@@ -632,6 +697,36 @@ paths:
         "404": { $ref: "#/components/responses/NotFound" }
         "408": { $ref: "#/components/responses/SlowBody" }
         "413": { $ref: "#/components/responses/TooLarge" }
+        "500": { $ref: "#/components/responses/Unconfirmed" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+
+  /v1/spools/{spool}/queues/{queue}/reasons:
+    get:
+      operationId: listReasons
+      tags: [messages]
+      summary: Rank the failure reasons of a queue's messages, or count the messages with one.
+      description: Requires the scope `read`. With `reason` or `reasonContains`, the response has only the count, which covers the whole queue.
+      parameters:
+        - $ref: "#/components/parameters/spoolName"
+        - $ref: "#/components/parameters/queueName"
+        - { name: state, in: query, schema: { $ref: "#/components/schemas/MessageState" } }
+        - { name: tenant, in: query, schema: { $ref: "#/components/schemas/TenantName" } }
+        - { name: reason, in: query, description: A whole reason or a ranked pattern., schema: { $ref: "#/components/schemas/ReasonFilter" } }
+        - { name: reasonContains, in: query, description: "Instead of `reason`, any part of one.", schema: { $ref: "#/components/schemas/ReasonFilter" } }
+        - $ref: "#/components/parameters/consistency"
+      responses:
+        "200":
+          description: The 20 most common reasons, or the count.
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" }, Spooler-Applied-Index: { $ref: "#/components/headers/AppliedIndex" } }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/Reasons" }
+              example: { items: [{ reason: card declined, messages: 60 }], messages: 90, asOf: 7-90-1767323045678 }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "402": { $ref: "#/components/responses/Suspended" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
         "500": { $ref: "#/components/responses/Unconfirmed" }
         "503": { $ref: "#/components/responses/Unavailable" }
 
@@ -1654,7 +1749,7 @@ paths:
       operationId: getTopic
       tags: [topics]
       summary: Get a topic and its subscriptions.
-      description: Requires the scope `read`.
+      description: Requires the scope `read` or `admin`.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/topicName"
@@ -1728,6 +1823,39 @@ paths:
         "403": { $ref: "#/components/responses/Forbidden" }
         "404": { $ref: "#/components/responses/NotFound" }
         "412": { $ref: "#/components/responses/Replaced" }
+        "500": { $ref: "#/components/responses/Unconfirmed" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+
+  /v1/spools/{spool}/topics/{topic}/losses:
+    post:
+      operationId: getTopicLosses
+      tags: [topics]
+      summary: Ask what a change or the deletion of a topic would delete or forget.
+      description: Requires the scope `admin`. The body is that of the change. Nothing is changed.
+      parameters:
+        - $ref: "#/components/parameters/spoolName"
+        - $ref: "#/components/parameters/topicName"
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/TopicPatch" }
+            example: { dedupWindowSeconds: 60 }
+      responses:
+        "200":
+          description: The losses.
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" } }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/Losses" }
+              example: { update: [forgets the deduplication keys of the last 5m], delete: [forgets the deduplication keys of the last 5m] }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "402": { $ref: "#/components/responses/Suspended" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "408": { $ref: "#/components/responses/SlowBody" }
+        "413": { $ref: "#/components/responses/TooLarge" }
         "500": { $ref: "#/components/responses/Unconfirmed" }
         "503": { $ref: "#/components/responses/Unavailable" }
 
@@ -2076,6 +2204,38 @@ paths:
         "500": { $ref: "#/components/responses/Unconfirmed" }
         "503": { $ref: "#/components/responses/Unavailable" }
 
+  /v1/spools/{spool}/ticks:
+    post:
+      operationId: getTicks
+      tags: [schedules]
+      summary: Ask when a definition of a schedule would tick.
+      description: Requires the scope `admin`. Nothing is stored.
+      parameters:
+        - $ref: "#/components/parameters/spoolName"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/SchedulePut" }
+            example: { cron: "30 2 * * *", queue: reports }
+      responses:
+        "200":
+          description: The next three ticks.
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" } }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/Ticks" }
+              example: { nextTicks: ["2026-01-03T02:30:00.000Z", "2026-01-04T02:30:00.000Z", "2026-01-05T02:30:00.000Z"] }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "402": { $ref: "#/components/responses/Suspended" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "408": { $ref: "#/components/responses/SlowBody" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "500": { $ref: "#/components/responses/Unconfirmed" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+
   /v1/cluster:
     get:
       operationId: clusterOverview
@@ -2339,6 +2499,37 @@ paths:
         "401": { $ref: "#/components/responses/Unauthorized" }
         "403": { $ref: "#/components/responses/ChannelForbidden" }
         "404": { $ref: "#/components/responses/ChannelNotFound" }
+        "500": { $ref: "#/components/responses/Unconfirmed" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+
+  /v1/channels/{channel}/losses:
+    post:
+      operationId: getChannelLosses
+      tags: [channels]
+      summary: Ask what a change or the deletion of a channel would delete or forget.
+      description: Requires the scope `admin`. The body is that of the change. Nothing is changed.
+      parameters:
+        - $ref: "#/components/parameters/channelName"
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/ChannelConfig" }
+            example: {"steps": [{"enqueue": {"queue": "orders"}}]}
+      responses:
+        "200":
+          description: The losses.
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" } }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/Losses" }
+              example: { update: [forgets the deduplication keys of the last 5m], delete: [forgets the deduplication keys of the last 5m] }
+        "400": { $ref: "#/components/responses/BadConfig" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "403": { $ref: "#/components/responses/ChannelForbidden" }
+        "404": { $ref: "#/components/responses/ChannelNotFound" }
+        "408": { $ref: "#/components/responses/SlowBody" }
+        "413": { $ref: "#/components/responses/TooLarge" }
         "500": { $ref: "#/components/responses/Unconfirmed" }
         "503": { $ref: "#/components/responses/Unavailable" }
 
@@ -3618,6 +3809,37 @@ components:
           type: array
           items: { $ref: "#/components/schemas/FoundMessage" }
         otherCopiesAcked: { type: boolean, description: "True if every copy of the publishes that is in neither list was acked. Absent if the server cannot tell." }
+    Losses:
+      description: Each item is a phrase for people, which may change between releases.
+      type: object
+      additionalProperties: true
+      required: [update, delete]
+      properties:
+        update: { type: array, items: { type: string }, description: What the change in the body would lose. }
+        delete: { type: array, items: { type: string }, description: What a deletion would lose. }
+    Ticks:
+      type: object
+      additionalProperties: true
+      required: [nextTicks]
+      properties:
+        nextTicks: { type: array, items: { type: string, format: date-time } }
+    ReasonFilter: { type: string, minLength: 1, maxLength: 1024, description: Up to 1024 bytes that are not all white space. }
+    Reasons:
+      type: object
+      additionalProperties: true
+      required: [items, messages, asOf]
+      properties:
+        items: { type: array, items: { $ref: "#/components/schemas/ReasonCount" } }
+        messages: { type: integer, format: int64, minimum: 0, description: "How many messages were ranked, or how many the filter selects." }
+        partial: { type: boolean, description: The ranking covers only the first messages. }
+        asOf: { $ref: "#/components/schemas/AsOf" }
+    ReasonCount:
+      type: object
+      additionalProperties: true
+      required: [reason, messages]
+      properties:
+        reason: { type: string, description: "A reason, in which an ellipsis may stand for a part that varies." }
+        messages: { $ref: "#/components/schemas/Count" }
     NewJob:
       type: object
       additionalProperties: false
@@ -3634,7 +3856,12 @@ components:
         firstId: { allOf: [{ $ref: "#/components/schemas/MessageId" }], description: "With `lastId`, selects only the messages from this id on." }
         lastId: { allOf: [{ $ref: "#/components/schemas/MessageId" }], description: "With `firstId`, selects only the messages up to this id." }
         tenant: { $ref: "#/components/schemas/TenantName" }
+        reason: { allOf: [{ $ref: "#/components/schemas/ReasonFilter" }], description: "Selects the messages with this whole failure reason, or this pattern from `listReasons`." }
+        reasonContains: { allOf: [{ $ref: "#/components/schemas/ReasonFilter" }], description: "Instead of `reason`, selects the messages whose reason contains this text." }
+        expected: { type: integer, format: int64, minimum: 0, maximum: 1000000000000000, description: "How many messages you have counted, for the job's progress. By default, the server counts them." }
       allOf:
+        - if: { required: [reason] }
+          then: { properties: { reasonContains: false } }
         - if: { properties: { action: { const: move } } }
           then:
             if: { required: [toOrigin], properties: { toOrigin: { const: true } } }
@@ -3667,6 +3894,9 @@ components:
         restartRetention: { type: boolean }
         includeLater: { type: boolean }
         tenant: { $ref: "#/components/schemas/TenantName" }
+        reason: { type: string }
+        reasonContains: { type: string }
+        whySkipped: { type: string, description: "Sentences for people, which say why the job has left messages alone." }
         skipped: { type: integer, format: int64, minimum: 0, description: "Messages that could not move, because their origin is unavailable or an earlier message of their group stayed. A redrive of all states also counts leased messages, and a recovery of delayed messages counts those that it leaves for later. Absent if 0." }
     Jobs:
       type: object

@@ -45,6 +45,8 @@ const (
 	paramAfterTenant
 	paramOrder
 	paramGroup
+	paramReason
+	paramReasonContains
 
 	paramCount
 )
@@ -52,6 +54,7 @@ const (
 var paramNames = [paramCount]string{
 	"waitSeconds", "handle", "mode", "uid", "match", "limit", "after", "after", "state", "tenant", "queue", "max", "to", "instance", "consistency", "id", "period",
 	"leaseSeconds", "receiveKey", "perGroup", "leasesOnly", "repeatable", "restartRetention", "after", "after", "order", "group",
+	"reason", "reasonContains",
 }
 
 // paramSet is the set of query parameters that an operation accepts.
@@ -64,6 +67,8 @@ var (
 	listParams = paramMatch.bit() | pageParams
 
 	messageParams = paramState.bit() | paramTenant.bit() | paramGroup.bit() | paramLimit.bit() | paramAfterID.bit() | paramHandle.bit() | paramConsistency.bit()
+
+	reasonParams = paramReason.bit() | paramReasonContains.bit()
 
 	// receiveOptions are the parameters of a receive that need [Broker.ReceiveWith].
 	receiveOptions = paramLease.bit() | paramReceiveKey.bit()
@@ -101,6 +106,7 @@ type queryValues struct {
 	state       fsm.MessageState
 	tenant      string
 	group       string
+	reason      fsm.ReasonFilter
 	queues      []string
 	to          string // the node that should become the leader
 	instance    string // the instance id, which distinguishes nodes with the same name
@@ -270,6 +276,10 @@ func (q *queryValues) setFilter(p param, value string) (mistake string) {
 	case paramGroup:
 		if q.group = value; !fsm.ValidGroup(value) {
 			return "must be the name of a group: 1 to 128 printable ASCII characters without spaces"
+		}
+	case paramReason, paramReasonContains:
+		if err := setReason(&q.reason, value, p == paramReasonContains); err != nil {
+			return err.Error()
 		}
 	case paramAfterTenant:
 		if value != "" && !fsm.ValidTenant(value) {

@@ -55,7 +55,7 @@ func (s *Server) answerBytes(q fsm.Query) int {
 		}
 		return maxTroubles * fsm.MaxFindings * itemBytes / 4 // These findings name no message.
 	case fsm.QueryJobs:
-		return fsm.MaxJobs * itemBytes
+		return fsm.MaxJobs * (itemBytes + fsm.MaxReasonFilterBytes)
 	case fsm.QueryTrail:
 		return (items + fsm.MaxSubscriptions) * itemBytes
 	}

@@ -29,6 +29,7 @@ type operation struct {
 	public       bool             // needs no API key, and its headers, query and body are not validated
 	cluster      bool             // concerns the cluster instead of a spool
 	spools       bool             // lists or manages spools rather than their contents, so it also works on a suspended spool
+	previews     bool             // changes nothing, although it is a POST that needs the admin scope
 	ownChecks    bool             // the handler itself checks the API key and validates the request
 	documentKind fsm.DocumentKind // the kind of stored configuration that the operation concerns, if any: a channel, a connector or an API key
 	scope        Scope
@@ -66,11 +67,13 @@ var operations = []operation{
 	{name: "spool_get", method: http.MethodGet, path: spoolPath, spools: true, scope: ScopeRead, orScope: ScopeAdmin, query: paramConsistency.bit(), run: getSpool},
 	{name: "spool_update", method: http.MethodPatch, path: spoolPath, spools: true, scope: ScopeAdmin, body: bodyJSON, run: updateSpool},
 	{name: "spool_delete", method: http.MethodDelete, path: spoolPath, spools: true, scope: ScopeAdmin, query: paramMode.bit(), run: deleteSpool},
+	{name: "spool_losses", method: http.MethodPost, path: spoolPath + "/losses", spools: true, previews: true, scope: ScopeAdmin, body: bodyJSON, run: spoolLosses},
 
 	{name: "queue_create", method: http.MethodPut, path: queuePath, scope: ScopeAdmin, body: bodyJSON, run: createQueue},
 	{name: "queue_get", method: http.MethodGet, path: queuePath, scope: ScopeRead, query: paramConsistency.bit(), run: getQueue},
 	{name: "queue_update", method: http.MethodPatch, path: queuePath, scope: ScopeAdmin, query: paramUID.bit(), body: bodyJSON, run: updateQueue},
 	{name: "queue_delete", method: http.MethodDelete, path: queuePath, scope: ScopeAdmin, query: paramMode.bit() | paramUID.bit(), run: deleteQueue},
+	{name: "queue_losses", method: http.MethodPost, path: queuePath + "/losses", previews: true, scope: ScopeAdmin, body: bodyJSON, run: queueLosses},
 	{name: "queues_list", method: http.MethodGet, path: spoolPath + "/queues", scope: ScopeRead, query: listParams | paramConsistency.bit(), run: listQueues},
 	{name: "stats", method: http.MethodGet, path: spoolPath + "/stats", scope: ScopeRead, query: listParams | paramQueue.bit() | paramConsistency.bit(), run: readStats},
 	{name: "troubles", method: http.MethodGet, path: spoolPath + "/troubles", spools: true, scope: ScopeRead, query: paramQueue.bit() | paramConsistency.bit(), run: listTroubles},
@@ -78,16 +81,19 @@ var operations = []operation{
 	{name: "tenants_list", method: http.MethodGet, path: queuePath + "/tenants", scope: ScopeRead,
 		query: paramLimit.bit() | paramAfterTenant.bit() | paramOrder.bit() | paramTenant.bit() | paramConsistency.bit(), run: listTenants},
 	{name: "messages_list", method: http.MethodGet, path: queuePath + "/messages", scope: ScopeRead,
-		query: messageParams, run: listMessages},
+		query: messageParams | reasonParams, run: listMessages},
+	{name: "reasons_list", method: http.MethodGet, path: queuePath + "/reasons", scope: ScopeRead,
+		query: paramState.bit() | paramTenant.bit() | reasonParams | paramConsistency.bit(), run: listReasons},
 	{name: "messages_search", method: http.MethodPost, path: queuePath + "/search", scope: ScopeRead, query: messageParams, body: bodyJSON, run: searchMessages},
 
 	{name: "messages_find", method: http.MethodGet, path: spoolPath + "/messages", scope: ScopeRead, headers: takesDedup, query: paramID.bit() | paramHandle.bit(), run: findMessages},
 	{name: "messages_trail", method: http.MethodGet, path: spoolPath + "/trail", scope: ScopeRead, headers: takesDedup, query: paramID.bit() | paramHandle.bit(), run: findTrail},
 
 	{name: "topic_create", method: http.MethodPut, path: topicPath, scope: ScopeAdmin, body: bodyJSON, run: createTopic},
-	{name: "topic_get", method: http.MethodGet, path: topicPath, scope: ScopeRead, query: paramConsistency.bit(), run: getTopic},
+	{name: "topic_get", method: http.MethodGet, path: topicPath, scope: ScopeRead, orScope: ScopeAdmin, query: paramConsistency.bit(), run: getTopic},
 	{name: "topic_update", method: http.MethodPatch, path: topicPath, scope: ScopeAdmin, query: paramUID.bit(), body: bodyJSON, run: updateTopic},
 	{name: "topic_delete", method: http.MethodDelete, path: topicPath, scope: ScopeAdmin, query: paramUID.bit(), run: deleteTopic},
+	{name: "topic_losses", method: http.MethodPost, path: topicPath + "/losses", previews: true, scope: ScopeAdmin, body: bodyJSON, run: topicLosses},
 	{name: "topics_list", method: http.MethodGet, path: spoolPath + "/topics", scope: ScopeRead,
 		query: paramMatch.bit() | paramLimit.bit() | paramAfterTopic.bit() | paramConsistency.bit() | paramQueue.bit(), run: listTopics},
 	{name: "topic_match", method: http.MethodPost, path: topicPath + "/match", scope: ScopeRead, body: bodyJSON, run: matchTopic},
@@ -101,6 +107,7 @@ var operations = []operation{
 	{name: "schedule_delete", method: http.MethodDelete, path: schedulePath, scope: ScopeAdmin, run: deleteSchedule},
 	{name: "schedule_pause", method: http.MethodPost, path: schedulePath + "/pause", scope: ScopeAdmin, run: setSchedulePaused(true)},
 	{name: "schedule_resume", method: http.MethodPost, path: schedulePath + "/resume", scope: ScopeAdmin, run: setSchedulePaused(false)},
+	{name: "schedule_ticks", method: http.MethodPost, path: spoolPath + "/ticks", previews: true, scope: ScopeAdmin, body: bodyJSON, run: previewTicks},
 	{name: "schedules_list", method: http.MethodGet, path: spoolPath + "/schedules", scope: ScopeRead, orScope: ScopeAdmin, query: pageParams, run: listSchedules},
 
 	{name: "job_put", method: http.MethodPut, path: jobPath, scope: ScopeReceive, body: bodyJSON, run: putJob},
@@ -147,6 +154,8 @@ var operations = []operation{
 	{name: "channel_put", method: http.MethodPut, path: channelPath + "/:channel", documentKind: fsm.ChannelDocument, scope: ScopeAdmin, body: bodyJSON, run: putDocument},
 	{name: "channel_get", method: http.MethodGet, path: channelPath + "/:channel", documentKind: fsm.ChannelDocument, scope: ScopeAdmin, run: getDocument},
 	{name: "channel_delete", method: http.MethodDelete, path: channelPath + "/:channel", documentKind: fsm.ChannelDocument, scope: ScopeAdmin, run: deleteDocument},
+	{name: "channel_losses", method: http.MethodPost, path: channelPath + "/:channel/losses", documentKind: fsm.ChannelDocument, previews: true, scope: ScopeAdmin,
+		body: bodyJSON, run: channelLosses},
 	{name: "channels_list", method: http.MethodGet, path: channelPath, documentKind: fsm.ChannelDocument, scope: ScopeAdmin, query: pageParams, run: listDocuments},
 	{name: "channel_status", method: http.MethodGet, path: channelPath + "/:channel/status", documentKind: fsm.ChannelDocument, scope: ScopeAdmin, run: channelStatus},
 	{name: "channel_replay", method: http.MethodPost, path: channelPath + "/:channel/replay", documentKind: fsm.ChannelDocument, scope: ScopeAdmin, run: replayChannel},

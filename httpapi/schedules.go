@@ -33,7 +33,7 @@ type scheduleJSON struct {
 }
 
 func (c *request) scheduleOf(ctx context.Context, s *schedule.Schedule) scheduleJSON {
-	out := scheduleJSON{Name: s.Name, Definition: s.Definition, ChangedAt: format.Time(s.ChangedAtMs), State: "active", NextTicks: []string{}}
+	out := scheduleJSON{Name: s.Name, Definition: s.Definition, ChangedAt: format.Time(s.ChangedAtMs), State: "active"}
 	if !c.seesHiddenSettings() { // The scope read never shows what a message contains.
 		out.Payload, out.Attributes = nil, nil
 	}
@@ -50,10 +50,46 @@ func (c *request) scheduleOf(ctx context.Context, s *schedule.Schedule) schedule
 	if s.LastTick > 0 {
 		out.LastTick = format.Time(s.LastTick * 1000)
 	}
-	for _, tick := range s.NextTicks(now, shownTicks) {
-		out.NextTicks = append(out.NextTicks, format.Time(tick*1000))
-	}
+	out.NextTicks = formatTicks(s.NextTicks(now, shownTicks))
 	return out
+}
+
+func formatTicks(ticks []int64) []string {
+	times := []string{}
+	for _, tick := range ticks {
+		times = append(times, format.Time(tick*1000))
+	}
+	return times
+}
+
+// previewTicks shows when a definition would tick.
+func previewTicks(c *request) *problem {
+	d, err := ParseSchedule(c.payload)
+	if err != nil {
+		return problemOfInput(err)
+	}
+	now := schedule.TimeOfDayMs(c.s.broker) / 1000
+	c.respondJSON(http.StatusOK, map[string][]string{"nextTicks": formatTicks(schedule.Unsaved(d).NextTicks(now, shownTicks))})
+	return nil
+}
+
+func (c *request) countSchedules() (n int64, _ *problem) {
+	if p := c.reserveAnswer(fsm.Query{Kind: fsm.QueryDocuments, Limit: fsm.MaxDocuments, MaxBytes: partBytes}); p != nil {
+		return 0, p
+	}
+	store := c.schedules()
+	store.MaxBytes = partBytes
+	for after := ""; ; {
+		found, more, err := store.List(c.commandContext(), after, fsm.MaxDocuments)
+		if err != nil {
+			return 0, unreadable(err)
+		}
+		n += int64(len(found))
+		if !more {
+			return n, nil
+		}
+		after = found[len(found)-1].Name
+	}
 }
 
 func (c *request) schedules() schedule.Store { return schedule.Store{Node: c.s.broker, Spool: c.spool} }

@@ -23,10 +23,10 @@ var routesByScopes = map[string]string{
 	"send,receive":              "ack_and_send sqs_start_message_move_task",
 	"receive or peek":           "inspect preview",
 	"read,peek or read,receive": "messages_search",
-	"read": `troubles queue_get queues_list stats history tenants_list messages_list messages_find messages_trail jobs_list
-		topic_get topics_list topic_match`,
+	"read": `troubles queue_get queues_list stats history tenants_list messages_list reasons_list messages_find messages_trail jobs_list
+		topics_list topic_match`,
 	"read or receive": "job_get",
-	"read or admin":   "spool_get schedule_get schedules_list",
+	"read or admin":   "spool_get topic_get schedule_get schedules_list",
 	"read or send or receive": `sqs_get_queue_url sqs_get_queue_attributes sqs_list_queues sqs_list_dead_letter_source_queues sqs_list_queue_tags
 		sqs_list_message_move_tasks sns_get_topic_attributes sns_list_topics sns_get_subscription_attributes sns_list_subscriptions
 		sns_list_subscriptions_by_topic sns_list_tags_for_resource`,
@@ -35,6 +35,7 @@ var routesByScopes = map[string]string{
 	"admin or backup":          "cluster_backup cluster_backup_confirm",
 	"admin,send":               "schedule_put",
 	"admin": `spools_list spool_create spool_update spool_delete queue_create queue_update queue_delete
+		spool_losses queue_losses topic_losses channel_losses schedule_ticks
 		topic_create topic_update topic_delete subscribe unsubscribe schedule_delete schedule_pause schedule_resume
 		cluster_overview cluster_remove cluster_transfer cluster_finish_upgrade keys_list key_put key_delete
 		channel_put channel_get channel_delete channels_list channel_status channel_replay

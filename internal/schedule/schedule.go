@@ -116,6 +116,11 @@ func load(d *fsm.DocumentInfo, index uint64) *Schedule {
 	return s
 }
 
+// Unsaved returns the schedule that a valid definition would become.
+func Unsaved(d Definition) *Schedule {
+	return load(&fsm.DocumentInfo{Document: document{Definition: d}.text()}, 0)
+}
+
 // position returns the time after which the unsent ticks of the current timing begin.
 func (s *Schedule) position() int64 { return max(s.SinceMs/1000, s.LastTick) }
 

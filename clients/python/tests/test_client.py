@@ -204,6 +204,9 @@ def test_a_program_can_start_twice_and_clean_up(spool: Spool) -> None:
         for retries in (1, 2):
             assert client.create_queue("new", exist_ok=True, maxRetries=retries)["settings"]["maxRetries"] == retries
         assert client.create_queue("new", exist_ok=True)["settings"]["maxRetries"] == 2
+        with pytest.raises(spoolraft.Refused, match=r"expires the messages older than 1h.*update_queue"):
+            client.create_queue("new", exist_ok=True, retentionSeconds=3600)
+        assert client.get_queue("new")["settings"]["retentionSeconds"] == 0
         with pytest.raises(spoolraft.Refused, match="exist_ok"):
             client.create_queue("new")
         client.send_batch("new", [Message("a")] * 3000)

@@ -94,7 +94,8 @@ def test_one_tenant_is_listed_and_purged(spool: Spool) -> None:
     assert [(t["name"], t["waiting"]) for t in client.list_tenants("q")] == [("b", 2), ("a", 1)]
     first, second = client.list_messages("q", tenant="b", state="visible")
     assert client.list_messages("q", tenant=first["tenant"], state="visible", after=first["id"]) == [second]
-    with pytest.raises(ValueError, match="empty"):
-        client.purge_queue("q", tenant="")
+    for unset in ("", None):
+        with pytest.raises(ValueError, match="empty"):
+            client.purge_queue("q", tenant=unset)
     assert client.purge_queue("q", tenant="b") == 2
     assert [d.tenant for d in client.receive_batch("q", 10)] == ["a"]

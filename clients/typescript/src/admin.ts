@@ -123,7 +123,10 @@ export class Admin<P extends object> {
     }
   }
 
-  /** Creates a queue. With `existOk`, an existing queue gets the given settings and keeps its others. */
+  /**
+   * Creates a queue. With `existOk`, an existing queue gets the given settings and keeps its others. If that would delete
+   * messages or forget deduplication keys, it throws `queue_exists`, and `updateQueue` has to make the change.
+   */
   async createQueue(
     queue: string,
     settings: api.QueueSettings = {},
@@ -136,11 +139,27 @@ export class Admin<P extends object> {
       return await this.call({ ...request, idempotent: existOk }, { signal });
     } catch (error) {
       if (!hasKind(error, "queue_exists")) throw error;
-      requestError(error).message += " To create or update it, pass existOk: true.";
-      if (!existOk) throw error;
+      if (!existOk) {
+        requestError(error).message += " To create or update it, pass existOk: true.";
+        throw error;
+      }
+      if (Object.values(settings).every((value) => value === undefined)) return this.getQueue(queue, { signal });
+      const losses = await this.#losses(queue, settings, { signal });
+      if (losses.length === 0) return this.call({ ...request, method: "PATCH" }, { signal });
+      requestError(error).message += ` Changing it ${losses.join(", and ")}. To accept that, call updateQueue.`;
+      throw error;
     }
-    const changes = Object.values(settings).some((value) => value !== undefined);
-    return changes ? this.call({ ...request, method: "PATCH" }, { signal }) : this.getQueue(queue, { signal });
+  }
+
+  async #losses(queue: string, settings: api.QueueSettings, options: CallOptions): Promise<string[]> {
+    const request = resource<{ update: string[] }>("POST", `${this.requests.queue(queue)}/losses`, "update", settings);
+    try {
+      return (await this.call(request, options)).update;
+    } catch (error) {
+      const { status, kind } = requestError(error);
+      if (status === 404 && !kind) return []; // A node of 0.10.0 cannot tell.
+      throw error;
+    }
   }
 
   /** Changes the given settings. A null removes a setting. */

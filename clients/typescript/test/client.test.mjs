@@ -117,6 +117,10 @@ test("queues and tenants", async (t) => {
   const { client } = await withQueue(t);
   await assert.rejects(client.createQueue("q"), { kind: "queue_exists", message: /existOk/ });
   await client.createQueue("q", { maxRetries: 3 }, { existOk: true });
+  await assert.rejects(client.createQueue("q", { dedupWindowSeconds: 60 }, { existOk: true }), {
+    kind: "queue_exists",
+    message: /forgets the deduplication keys of the last 1h.*updateQueue/,
+  });
   const { settings } = await client.updateQueue("q", { recvRateLimit: { intervalMicros: 3600e6, burst: 1 } });
   assert.deepEqual([settings.maxRetries, settings.dedupWindowSeconds], [3, 3600]);
   await client.sendBatch(

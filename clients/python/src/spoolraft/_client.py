@@ -36,6 +36,8 @@ T = TypeVar("T")
 
 ABANDON_FOR = 1.0  # limits the cleanup after an interrupted receive
 
+_EVERY_TENANT = "every tenant"  # no tenant's name has a space
+
 
 class Client:
     """Makes requests to one spool of a cluster, and fails over between its nodes. Share one between threads.
@@ -104,7 +106,8 @@ class Client:
     ) -> dict[str, Any]:
         """Creates a queue and returns it. Settings have their names in the HTTP API, such as `maxRetries`.
 
-        With `exist_ok`, an existing queue gets the given settings and keeps its others.
+        With `exist_ok`, an existing queue gets the given settings and keeps its others. If that would delete
+        messages or forget deduplication keys, it raises `queue_exists`, and `update_queue` has to make the change.
         """
         end = _end(timeout)
         try:
@@ -115,8 +118,19 @@ class Client:
             if not exist_ok:
                 e.message += " To create or update it, pass exist_ok=True."
                 raise
+            if losses := settings and self._losses(queue, settings, end):
+                e.message += f" Changing it {', and '.join(losses)}. To accept that, call update_queue."
+                raise
         update = self._requests.queue("PATCH", queue, settings) if settings else self._requests.queue("GET", queue)
         return self._call(replace(update, idempotent=True), end)
+
+    def _losses(self, queue: str, settings: dict[str, Any], end: float) -> list[str]:
+        try:
+            return self._call(self._requests.queue_losses(queue, settings), end)
+        except Error as e:
+            if e.status == 404 and not e.kind:  # a node of 0.10.0 cannot tell
+                return []
+            raise
 
     def update_queue(self, /, queue: str, *, timeout: float | None = None, **settings: Any) -> dict[str, Any]:
         """Changes the given settings and returns the queue. None removes a setting."""
@@ -138,11 +152,12 @@ class Client:
             if e.kind != accepted_kind:
                 raise
 
-    def purge_queue(self, queue: str, *, tenant: str | None = None, timeout: float | None = None) -> int:
+    def purge_queue(self, queue: str, *, tenant: str = _EVERY_TENANT, timeout: float | None = None) -> int:
         """Discards all messages or one tenant's, even leased ones, and returns their number. Keys stay."""
-        if tenant == "":
-            raise ValueError("tenant must not be empty")
-        request, end = self._requests.purge(queue, f"purge-{secrets.token_hex(8)}", tenant), _end(timeout)
+        if not tenant:  # an unset variable must not purge every tenant
+            raise ValueError("tenant must not be empty or None: omit it to purge the messages of all tenants")
+        selected = None if tenant is _EVERY_TENANT else tenant
+        request, end = self._requests.purge(queue, f"purge-{secrets.token_hex(8)}", selected), _end(timeout)
         history = History()
         while (count := self._transport.call(request, Pace(self._transport, end=end), history)) is None:
             history.unknown = True  # the purge continues even if a later request fails

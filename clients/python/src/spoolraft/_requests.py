@@ -91,6 +91,10 @@ class Requests:
     def queue(self, method: str, queue: str, settings: Json | None = None) -> Request[Json]:
         return _resource(method, self._queue(queue), settings)
 
+    def queue_losses(self, queue: str, settings: Json) -> Request[list[str]]:
+        path = f"{self._queue(queue)}/losses"
+        return Request("POST", path, lambda r: list(r.json()["update"]), headers=JSON_HEADERS, body=_encode(settings))
+
     def schedule(self, name: str) -> Request[Json]:
         return Request("GET", self._schedule(name), _read_schedule)
 

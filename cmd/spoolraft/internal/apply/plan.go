@@ -60,7 +60,7 @@ func (p *Plan) Deletes(o Object) bool {
 // Differs reports whether the spool differs from its files in any way.
 func (p *Plan) Differs() bool { return len(p.Steps)+len(p.WithoutFile) > 0 }
 
-// NeedsForce reports whether a step can delete messages or forget deduplication keys.
+// NeedsForce reports whether a step can delete messages or a schedule, or forget deduplication keys.
 func (p *Plan) NeedsForce() bool {
 	return slices.ContainsFunc(p.Steps, func(s Step) bool { return len(s.Losses) > 0 })
 }
@@ -93,8 +93,8 @@ func (p *Plan) Text() string {
 				fmt.Fprintf(&b, "  %s: %s -> %s\n", c.Setting, encode(c.Old), encode(c.New))
 			}
 		}
-		for _, loss := range s.Losses {
-			fmt.Fprintf(&b, "  needs --force: %s\n", loss)
+		for _, lost := range s.Losses {
+			fmt.Fprintf(&b, "  needs --force: %s\n", lost)
 		}
 		if s.Duplicates != "" {
 			fmt.Fprintf(&b, "  needs --prune: the same schedule runs as %s, which has no file\n", s.Duplicates)

@@ -32,7 +32,7 @@ func NewPlan(files []queuefile.File, spool *Spool, prune bool) (*Plan, []error) 
 	// Only schedules are deleted before their successors exist, so that none runs under two names.
 	p.planQueues(byKind[kindQueue])
 	p.planTopics(byKind[kindTopic])
-	p.pruneSchedules()
+	p.pruneSchedules(byKind[kindSchedule])
 	p.planSchedules(byKind[kindSchedule])
 	p.pruneSubscriptions(byKind[kindTopic])
 	p.pruneTopics()

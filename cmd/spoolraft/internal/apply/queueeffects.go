@@ -9,6 +9,7 @@ import (
 	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/loss"
 )
 
 // settingEffects says for each queue setting what programs get after it has changed, or "" if they notice nothing.
@@ -52,7 +53,7 @@ func (p *planner) effectsOfUpdate(name string, have, want fsm.Settings) (effects
 }
 
 func (p *planner) withinQuota(s fsm.Settings) fsm.Settings {
-	if quota := uint32(p.spool.MaxRetentionSeconds); isShorter(quota, s.RetentionSeconds) {
+	if quota := uint32(p.spool.MaxRetentionSeconds); loss.IsShorter(quota, s.RetentionSeconds) {
 		s.RetentionSeconds = quota
 	}
 	return s
@@ -155,7 +156,7 @@ func retentionEffect(have, want fsm.Settings) string {
 	switch {
 	case want.RetentionSeconds == 0:
 		return "messages no longer expire, so they count toward the spool's quotas until someone settles them"
-	case isShorter(want.RetentionSeconds, have.RetentionSeconds):
+	case loss.IsShorter(want.RetentionSeconds, have.RetentionSeconds):
 		return fmt.Sprintf("consumers have only %s to ack a message before it expires", span(want.RetentionSeconds))
 	}
 	return fmt.Sprintf("consumers get messages that have waited for up to %s, and those count toward the spool's quotas meanwhile", span(want.RetentionSeconds))

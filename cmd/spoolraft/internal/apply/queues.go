@@ -2,13 +2,13 @@ package apply
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/queuefile"
-	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi"
+	"github.com/spoolraft/spoolraft/internal/loss"
 )
 
 const queueActive = "active"
@@ -68,9 +68,10 @@ func (p *planner) updateQueue(f *queuefile.File, q client.QueueCounts) {
 	if have.Paused && !f.Settings.To.Paused {
 		p.warn("the queue %s stays paused until you run spoolraft queue resume", f.Name)
 	}
-	set := differing(have, want)
+	set, quota := differing(have, want), uint32(p.spool.MaxRetentionSeconds)
 	p.put(true, Step{
-		Object: Object{kindQueue, f.Name}, Changes: changes(shownFields(have, set), shownFields(want, set)), Losses: lossesOfUpdate(q, p.withinQuota(want)),
+		Object: Object{kindQueue, f.Name}, Changes: changes(shownFields(have, set), shownFields(want, set)),
+		Losses:  loss.OfQueueUpdate(httpapi.LossSettings(have, quota), httpapi.LossSettings(want, quota), q.Stats.Total),
 		Effects: p.effectsOfUpdate(f.Name, have, want),
 		run: func(ctx context.Context, api *client.Client) error {
 			_, err := api.UpdateQueueByUID(ctx, f.Name, q.UID, convert[client.Settings](clientFields(want, withExpiry(set))))
@@ -99,42 +100,14 @@ func (p *planner) checkRetention(f *queuefile.File) {
 	}
 }
 
-// lossesOfUpdate depends on the settings and not on the counts, because a message can arrive after the plan is made.
-func lossesOfUpdate(q client.QueueCounts, want fsm.Settings) []string {
-	have := q.Settings
-	losses := lostKeys(have.DedupWindowSeconds, int(want.DedupWindowSeconds))
-	retention := int(want.RetentionSeconds)
-	if isShorter(retention, have.EffectiveRetentionSeconds) {
-		losses = append(losses, fmt.Sprintf("expires the messages older than %s (the queue holds %d in all)", term.Span(retention), q.Stats.Total))
-	}
-	losesTarget := have.DeadLetterQueue != "" && want.DeadLetterQueue == ""
-	stopsSavingExpired := have.DeadLetterExpired && !want.DeadLetterExpired
-	if retention > 0 && (losesTarget || stopsSavingExpired) {
-		losses = append(losses, "lets retention delete messages that would have moved to "+have.DeadLetterQueue)
-	}
-	return losses
-}
-
-// isShorter compares two retentions in seconds, where 0 is endless.
-func isShorter[T int | uint32](a, b T) bool { return a > 0 && (b == 0 || a < b) }
-
-// lostKeys describes what a queue or topic forgets when its deduplication window changes.
-func lostKeys(oldWindow, newWindow int) []string {
-	if oldWindow == 0 || oldWindow == newWindow {
-		return nil
-	}
-	return []string{fmt.Sprintf("forgets the deduplication keys of the last %s", term.Span(oldWindow))}
-}
-
 func (p *planner) pruneQueues() {
 	draining := slices.DeleteFunc(sorted(p.spool.queues), func(q client.QueueCounts) bool { return q.State == queueActive })
 	for _, q := range withoutFile(p, kindQueue, p.spool.queues) {
 		if q.State != queueActive { // It disappears once its consumers have finished.
 			continue
 		}
-		messages := fmt.Sprintf("deletes all of its messages (%d now)", q.Stats.Total)
 		p.remove(Step{
-			Object: Object{kindQueue, q.Name}, Losses: append([]string{messages}, lostKeys(q.Settings.DedupWindowSeconds, 0)...),
+			Object: Object{kindQueue, q.Name}, Losses: loss.OfQueueDeletion(q.Settings.DedupWindowSeconds, q.Stats.Total),
 			Effects: p.effectsOfDeletedQueue(q.Name, draining),
 			run:     func(ctx context.Context, api *client.Client) error { return api.DeleteQueue(ctx, q.Name, q.UID) },
 		})

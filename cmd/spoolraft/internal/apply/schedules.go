@@ -7,6 +7,7 @@ import (
 	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/queuefile"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/loss"
 )
 
 const schedulePaused = "paused"
@@ -115,10 +116,19 @@ func scheduleFields(s client.ScheduleSettings) fields {
 	return all
 }
 
-func (p *planner) pruneSchedules() {
+// pruneSchedules loses nothing of a schedule whose definition a file has under another name.
+func (p *planner) pruneSchedules(files []*queuefile.File) {
+	declared := map[string]bool{}
+	for _, f := range files {
+		declared[definition(scheduleOf(f))] = true
+	}
 	for _, s := range withoutFile(p, kindSchedule, p.spool.schedules) {
+		var losses []string
+		if isRenamed := declared[definition(s.ScheduleSettings)]; !isRenamed {
+			losses = loss.OfScheduleDeletion()
+		}
 		p.remove(Step{
-			Object: Object{kindSchedule, s.Name}, Effects: []string{ticksEnd(s.ScheduleSettings)},
+			Object: Object{kindSchedule, s.Name}, Losses: losses, Effects: []string{ticksEnd(s.ScheduleSettings)},
 			run: func(ctx context.Context, api *client.Client) error { return api.DeleteSchedule(ctx, s.Name) },
 		})
 	}

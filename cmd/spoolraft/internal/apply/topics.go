@@ -12,6 +12,7 @@ import (
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/queuefile"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/internal/filter"
+	"github.com/spoolraft/spoolraft/internal/loss"
 )
 
 const filterOnPayload = "payload"
@@ -66,7 +67,7 @@ func (p *planner) updateTopic(t client.Topic, want client.AppliedTopicSettings) 
 		patch[c.Setting] = c.New
 	}
 	p.put(true, Step{
-		Object: Object{kindTopic, t.Name}, Changes: changed, Losses: lostKeys(t.Settings.DedupWindowSeconds, want.DedupWindowSeconds),
+		Object: Object{kindTopic, t.Name}, Changes: changed, Losses: loss.OfWindow(t.Settings.DedupWindowSeconds, want.DedupWindowSeconds),
 		Effects: p.effectsOfTopicUpdate(t, want),
 		run: func(ctx context.Context, api *client.Client) error {
 			_, err := api.UpdateTopic(ctx, t.Name, t.UID, convert[client.TopicSettings](patch))
@@ -169,7 +170,7 @@ func (p *planner) pruneSubscriptions(files []*queuefile.File) {
 func (p *planner) pruneTopics() {
 	for _, t := range withoutFile(p, kindTopic, p.spool.topics) {
 		p.remove(Step{
-			Object: Object{kindTopic, t.Name}, Losses: lostKeys(t.Settings.DedupWindowSeconds, 0), Effects: p.effectsOfDeletedTopic(t),
+			Object: Object{kindTopic, t.Name}, Losses: loss.OfWindow(t.Settings.DedupWindowSeconds, 0), Effects: p.effectsOfDeletedTopic(t),
 			run: func(ctx context.Context, api *client.Client) error { return api.DeleteTopic(ctx, t.Name, t.UID) },
 		})
 	}

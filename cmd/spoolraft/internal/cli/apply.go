@@ -47,7 +47,7 @@ See docs/guides/apply.md.`,
 	c.Flags().BoolVar(&a.dryRun, "dry-run", false, "print the plan and change nothing")
 	c.Flags().BoolVar(&a.check, "check", false, "like --dry-run, but exit with 1 if anything differs or has no file")
 	c.Flags().BoolVar(&a.prune, "prune", false, "delete the queues, topics, subscriptions and schedules that are in no file")
-	c.Flags().BoolVar(&a.force, "force", false, "allow steps that can delete messages or forget deduplication keys")
+	c.Flags().BoolVar(&a.force, "force", false, "allow steps that can delete messages or schedules, or forget deduplication keys")
 	c.Flags().BoolVar(&a.shared, "shared", false, "ignore what is in no file, so that --check can pass in a spool that others use too")
 	c.Flags().BoolVar(&a.write, "write-files", false, "write the spool's queues, topics and schedules into the directory instead; existing files are kept")
 	c.MarkFlagsMutuallyExclusive("shared", "prune")
@@ -201,7 +201,7 @@ func (a *applier) carryOut(ctx context.Context, api *client.Client, plan *apply.
 	case plan.NeedsPrune():
 		return exit.Usagef("nothing was changed: a schedule would run under two names; add --prune, or delete the old schedule")
 	case plan.NeedsForce() && !a.force:
-		return exit.Usagef("nothing was changed: the plan can delete messages or forget deduplication keys; to accept that, add --force")
+		return exit.Usagef("nothing was changed: the plan can delete messages or schedules, or forget deduplication keys; to accept that, add --force")
 	}
 	err := plan.Run(ctx, api)
 	if plan.Applied == 0 {

@@ -67,6 +67,7 @@ update queue jobs
 update subscription orders/jobs
   filter: {"type":["paid"]} -> {"n":[{"numeric":[">",12345678901234567891]}]}
 delete schedule old
+  needs --force: deletes its definition and its unsent ticks, even if an application has declared it
 create schedule new
   cron: "@yearly"
   missed: "latest"
@@ -103,7 +104,7 @@ func TestApplySetsAndResetsEverySetting(t *testing.T) {
 	}
 
 	s.applies(queueFiles{"q": "retentionSeconds: 60"}, "--force", exit.Done)
-	s.ok("spool update default --max-retention 1h")
+	s.ok("spool update default --force --max-retention 1h")
 	s.applies(queueFiles{"q": "", "plain": "", "new": ""}, "", exit.Done, "retentionSeconds: 60 -> 0")
 	s.applies(queueFiles{"q": "", "plain": "", "new": ""}, "--check", exit.Done)
 }
@@ -161,7 +162,7 @@ func TestApplyChecksEverythingFirst(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
 	s.applies(queueFiles{"jobs": "", "a.schedule": yearly, "b.schedule": yearly + "payload: b", "t.topic": "subscriptions: {jobs: }"}, "", exit.Done)
-	s.ok("spool update default --max-retention 1h --max-queues 3")
+	s.ok("spool update default --force --max-retention 1h --max-queues 3")
 	full := "subscriptions:\n"
 	for i := range 100 {
 		full += fmt.Sprintf("  q%d:\n", i)

@@ -156,7 +156,7 @@ func TestWritingFilesWarnsOfWhatAnEmptySpoolWouldRefuse(t *testing.T) {
 		t.Errorf("the files are complete, but the output is:\n%s", out)
 	}
 	s.ok("queue update a --dead-letter-queue b")
-	s.ok("spool update default --max-retention 10m")
+	s.ok("spool update default --force --max-retention 10m")
 	out := s.ok("apply --write-files", t.TempDir())
 	for _, text := range []string{"an empty spool", "each other's dead-letter queues", "a retention of at most 600 seconds"} {
 		if !strings.Contains(out, text) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"time"
 
@@ -31,8 +32,8 @@ docs/reference/channels.md lists the settings. The API key needs the admin scope
 	c.AddCommand(configuredCommands(configuredKind{
 		word: "channel", example: "payments",
 		put: (*client.Client).PutChannel, get: (*client.Client).Channel, remove: (*client.Client).DeleteChannel, list: (*client.Client).Channels,
-		removal: "Delete a channel and the idempotency keys that the cluster stores for it.",
-		rows:    channelRows,
+		removal: "Delete a channel and the idempotency keys that the cluster stores for it.\nA channel that deduplicates needs --force.",
+		rows:    channelRows, losses: (*client.Client).ChannelLosses,
 	})...)
 	c.AddCommand(channelStatusCommand(), channelReplayCommand())
 	return c
@@ -69,6 +70,17 @@ type configuredKind struct {
 	list          func(*client.Client, context.Context, client.List) (client.Page[client.Configured], error)
 	removal       string
 	rows          func([]client.Configured) [][]string // formats the table of a listing
+
+	losses func(*client.Client, context.Context, string, json.RawMessage) (client.Losses, error) // nil if a change forgets no keys
+}
+
+// guardOf adds --force to a command if the kind has keys to lose.
+func (k configuredKind) guardOf(c *cobra.Command) *lossGuard {
+	guard := &lossGuard{force: true}
+	if k.losses != nil {
+		guard.add(c)
+	}
+	return guard
 }
 
 func configuredCommands(k configuredKind) []*cobra.Command {
@@ -86,9 +98,14 @@ standard input if FILE is omitted. The output of get --json is also accepted.`,
   spoolraft %[1]s put %[2]s < %[2]s.json`, k.word, k.example),
 		Args: cobra.RangeArgs(1, 2),
 	}
+	guard := k.guardOf(c)
 	return r.spoolless(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		config, err := readJSON(c.InOrStdin(), args[1:])
 		if err != nil {
+			return err
+		}
+		err = guard.checkUpdate(func() (client.Losses, error) { return k.losses(api, c.Context(), args[0], configIn(config)) })
+		if err != nil && !errors.Is(err, client.ChannelNotFound) {
 			return err
 		}
 		d, err := k.put(api, c.Context(), args[0], configIn(config))
@@ -131,7 +148,11 @@ func (k configuredKind) deleteCommand() *cobra.Command {
 		Example: fmt.Sprintf("  spoolraft %s delete %s", k.word, k.example),
 		Args:    cobra.ExactArgs(1),
 	}
+	guard := k.guardOf(c)
 	return r.spoolless(c, func(c *cobra.Command, api *client.Client, args []string) error {
+		if err := guard.checkDeletion(func() (client.Losses, error) { return k.losses(api, c.Context(), args[0], nil) }); err != nil {
+			return err
+		}
 		return k.remove(api, c.Context(), args[0])
 	})
 }

@@ -23,10 +23,10 @@ func TestChannelOutput(t *testing.T) {
 			`"rebalancesTotal":4,"lastError":"Kafka does not answer: EOF","lastErrorAt":"2026-01-02T03:04:05.678Z"}}`
 	)
 	tests := []struct{ name, args, stdin, body string }{
-		{"channel-put", "channel put payments", `{"steps":[]}`, channelJSON},
+		{"channel-put", "channel put payments --force", `{"steps":[]}`, channelJSON},
 		{"channel-get", "channel get payments", "", channelJSON},
 		{"channel-get-json", "channel get payments --json", "", channelJSON},
-		{"channel-delete", "channel delete payments", "", ""},
+		{"channel-delete", "channel delete payments --force", "", ""},
 		{"channel-list", "channel list --limit 2", "", `{"items":[` + channelJSON + `,` + quarantined + `],"next":"other"}`},
 		{"channel-status", "channel status payments", "", status},
 		{"channel-replay", "channel replay orders", "", `{"processed":12,"repeats":2,"failed":1,"remaining":0}`},

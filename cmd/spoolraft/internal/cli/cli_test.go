@@ -162,15 +162,15 @@ func TestOutput(t *testing.T) {
 	}{
 		{"spool-create", "spool create team-a --max-messages 1000 --max-queues 5 --max-retention 1h", "", []reply{{status: 201, body: spoolJSON}}},
 		{"spool-get", "spool get team-a", "", []reply{{status: 200, body: spoolJSON}}},
-		{"spool-update", "spool update team-a --suspend=false --max-messages 0 --json", "", []reply{{status: 200, body: spoolJSON}}},
-		{"spool-delete", "spool delete team-a", "", []reply{{status: 204}}},
+		{"spool-update", "spool update team-a --suspend=false --max-messages 0 --json", "", []reply{noLosses, {status: 200, body: spoolJSON}}},
+		{"spool-delete", "spool delete team-a", "", []reply{noLosses, {status: 204}}},
 		{"spool-list", "spool list --limit 1", "", []reply{{status: 200, body: `{"items":[` + spoolJSON + `],"next":"team-a"}`}}},
 		{"queue-create", "queue create jobs --dedup-window 1h --lease-timeout 90 --max-retries 0 --recv-rate-limit 1000:50", "", []reply{{status: 201, body: queueJSON}}},
 		{"queue-create-plain", "queue create jobs --json", "", []reply{{status: 201, body: queueJSON}}},
 		{"queue-get", "queue get jobs --spool other", "", []reply{{status: 200, body: queueJSON}}},
 		{"queue-get-stats", "queue get jobs", "", []reply{{status: 200, body: strings.TrimSuffix(queueJSON, "}") +
 			`,"stats":` + strings.TrimSuffix(statsJSON, "}") + `,"sampledAt":"2026-01-02T03:04:05Z","startedAt":"2026-01-02T03:04:05Z"}}`}}},
-		{"queue-update", "queue update jobs --recv-rate-limit off --retention 7d --uid u1", "", []reply{{status: 200, body: queueJSON}}},
+		{"queue-update", "queue update jobs --recv-rate-limit off --retention 7d --uid u1", "", []reply{noLosses, {status: 200, body: queueJSON}}},
 		{"queue-delete", "queue delete jobs --force --uid u1", "", []reply{{status: 202}}},
 		{"queue-drain", "queue delete jobs --drain", "", []reply{{status: 202}}},
 		{"queue-list", "queue list --match ^j --limit 1", "", []reply{{status: 200, body: `{"items":[` + queueJSON + `],"next":"jobs"}`}}},

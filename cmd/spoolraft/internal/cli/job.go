@@ -66,7 +66,8 @@ func queueRedriveCommand() *cobra.Command {
 		Long: `Move each message of a dead-letter queue back to the end of the queue that it failed in.
 It gets a new ID, a reset retry count and fresh retention. A message is skipped if it has
 no origin, if that queue is missing or draining, or if a consumer has leased it.` + jobHelp,
-		Example: `  spoolraft queue redrive jobs-dead --per-second 50`,
+		Example: `  spoolraft queue redrive jobs-dead --per-second 50
+  spoolraft queue redrive jobs-dead --with-reason 'card declined'`,
 	})
 }
 
@@ -74,8 +75,9 @@ no origin, if that queue is missing or draining, or if a consumer has leased it.
 // given. A job is a bulk operation that the server runs on a queue's messages.
 func jobCommand(j client.Job, c *cobra.Command) *cobra.Command {
 	var (
-		r      remote
-		detach bool
+		r       remote
+		reasons reasonFlags
+		detach  bool
 	)
 	c.Args = cobra.ExactArgs(1)
 	f := c.Flags()
@@ -97,6 +99,7 @@ func jobCommand(j client.Job, c *cobra.Command) *cobra.Command {
 		f.IntVar(&j.PerSecond, "per-second", 0, "maximum number of messages to move per second (default: unlimited)")
 	}
 	f.StringVar(&j.Tenant, "tenant", "", tenantFilterUsage)
+	reasons.add(c)
 	f.StringVar(&j.ID, "job", "", "job ID; repeating the command with the same ID does not start a second job (default: random)")
 	f.BoolVar(&detach, "detach", false, "exit once the job has started")
 	c.PreRun = func(*cobra.Command, []string) { r.retryFor = repeatFor }
@@ -110,6 +113,8 @@ func jobCommand(j client.Job, c *cobra.Command) *cobra.Command {
 		if j.ID == "" {
 			j.ID = rand.Text()
 		}
+		j.ReasonFilter = reasons.given(c)
+		j.AllTenants = !f.Changed("tenant")
 		now, err := api.OpenJob(c.Context(), args[0], j)
 		if err != nil {
 			return advise(err, fmt.Sprintf("The job may have started. Repeat the command with --job %s, which starts it at most once.", j.ID))
@@ -124,7 +129,7 @@ func jobCommand(j client.Job, c *cobra.Command) *cobra.Command {
 		} else {
 			err = printJobs(c.OutOrStdout(), now)
 		}
-		if err = cmp.Or(err, jobOutcome(now)); err != nil || j.Action != client.MoveAll || j.State != "" || now.Running() {
+		if err = cmp.Or(err, jobOutcome(now)); err != nil || j.Action != client.MoveAll || j.State != "" || hasReason(j) || now.Running() {
 			return err
 		}
 		return reportPassedOver(c, api, args[0], now)
@@ -175,13 +180,16 @@ func jobOutcome(j client.Job) error {
 		return exit.Unfinished{Text: fmt.Sprintf("the job was stopped after %d messages", j.Done)}
 	case j.Status == "target_gone":
 		return exit.Unfinished{Text: fmt.Sprintf("queue %s was deleted after %d messages had been moved to it; the others stay in the source queue", j.To, j.Done)}
-	case j.Skipped > 0 && !j.Running() && !runsNow(j):
-		return exit.Unfinished{Text: fmt.Sprintf("the job moved %d messages and skipped %d, which stay in the source queue. "+
-			"A message is skipped if a consumer has leased it, if its origin is unknown, missing, draining or the source itself, "+
-			"or if an earlier message of its group stays behind", j.Done, j.Skipped)}
+	case j.Running() || runsNow(j):
+	case j.Skipped > 0:
+		return exit.Unfinished{Text: strings.TrimSpace(fmt.Sprintf("the job moved %d messages and skipped %d, which stay in the source queue. %s", j.Done, j.Skipped, j.WhySkipped))}
+	case j.WhySkipped != "":
+		return exit.Unfinished{Text: fmt.Sprintf("the job processed %d messages. %s", j.Done, j.WhySkipped)}
 	}
 	return nil
 }
+
+func hasReason(j client.Job) bool { return j.ReasonFilter != client.ReasonFilter{} }
 
 // jobPoll is the interval between polls of a job's progress.
 const jobPoll = 200 * time.Millisecond
@@ -202,6 +210,9 @@ func printJobs(w io.Writer, jobs ...client.Job) error {
 	}
 	if slices.ContainsFunc(jobs, func(j client.Job) bool { return j.Tenant != "" }) {
 		addColumn(rows, "TENANT", func(i int) string { return term.OrDash(jobs[i].Tenant) })
+	}
+	if slices.ContainsFunc(jobs, hasReason) {
+		addColumn(rows, "REASON", func(i int) string { return cell(*cmp.Or(jobs[i].Reason, jobs[i].ReasonContains, new("-"))) })
 	}
 	return table(w, rows)
 }

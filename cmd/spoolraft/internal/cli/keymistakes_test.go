@@ -47,7 +47,7 @@ func TestAChangeOfPermissionsNamesTheUninformedNodes(t *testing.T) {
 	list := reply{status: 200, body: `{"items":[{"id":"` + strings.Repeat("0", 64) + `","name":"web-shop","scopes":["send"]}]}`}
 	for _, nodes := range []string{"", "n2, n3"} {
 		done := reply{status: 204, header: map[string]string{"Spooler-Uninformed-Nodes": nodes}}
-		for line, replies := range map[string][]reply{"key revoke web-shop": {list, done}, "channel delete hook": {done}} {
+		for line, replies := range map[string][]reply{"key revoke web-shop": {list, done}, "channel delete hook": {noLosses, done}} {
 			got, _ := run(t, "", strings.Fields(line), replies...)
 			if warned := strings.Contains(got.stderr, "learned of the change: "+nodes); got.code != exit.Done || warned != (nodes != "") {
 				t.Errorf("%s with the uninformed nodes %q: %+v", line, nodes, got)

@@ -19,6 +19,7 @@ func messagesCommand() *cobra.Command {
 		l                    listFlags
 		state, tenant, group string
 		handles, wide        bool
+		reasons              reasonFlags
 	)
 	c := &cobra.Command{
 		Use:     "messages QUEUE",
@@ -34,8 +35,11 @@ func messagesCommand() *cobra.Command {
 	c.Flags().StringVar(&group, "group", "", groupFilterUsage)
 	c.Flags().BoolVar(&handles, "handle", false, "include the handles that inspect, recover, run-now and discard accept")
 	c.Flags().BoolVar(&wide, "wide", false, wideReasonUsage)
+	reasons.add(c)
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
-		page, err := api.Messages(c.Context(), args[0], client.MessageList{State: state, Tenant: tenant, Group: group, Limit: l.Limit, After: l.After, Handles: handles})
+		page, err := api.Messages(c.Context(), args[0], client.MessageList{
+			State: state, Tenant: tenant, Group: group, Limit: l.Limit, After: l.After, Handles: handles, ReasonFilter: reasons.given(c),
+		})
 		if err != nil || r.json {
 			return r.printResponse(c, err)
 		}

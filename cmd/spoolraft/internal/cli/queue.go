@@ -27,7 +27,7 @@ func queueCommand() *cobra.Command {
 		Example: `  spoolraft queue create jobs --dedup-window 1h
   spoolraft queue list`,
 	}
-	c.AddCommand(queueCreateCommand(), queueGetCommand(), queueUpdateCommand(), queueDeleteCommand(), queueListCommand(), queueTenantsCommand(),
+	c.AddCommand(queueCreateCommand(), queueGetCommand(), queueUpdateCommand(), queueDeleteCommand(), queueListCommand(), queueTenantsCommand(), queueReasonsCommand(),
 		queuePauseCommand(), queueResumeCommand(), queuePurgeCommand(), queueRecoverCommand(), queueRunNowCommand(), queueMoveCommand(), queueRedriveCommand(), queueJobsCommand(), queueStopCommand())
 	return c
 }

@@ -16,14 +16,16 @@ func queueUpdateCommand() *cobra.Command {
 	var (
 		r        remote
 		s        settingFlags
+		guard    lossGuard
 		uid      string
 		selected term.Seconds
 	)
 	c := &cobra.Command{
 		Use:   "update QUEUE",
 		Short: "Change the settings of a queue",
-		Long: `Change the settings of a queue. Omitted settings keep their values. Changing
---dedup-window clears all deduplication keys of the queue.`,
+		Long: `Change the settings of a queue. Omitted settings keep their values. A change that loses
+something needs --force: a new --dedup-window forgets all deduplication keys, and a shorter
+--retention expires messages.`,
 		Example: `  spoolraft queue update jobs --max-retries 10
   spoolraft queue update jobs --recv-rate-limit off
   spoolraft queue update --all-with-retention 4d --retention 0`,
@@ -35,6 +37,7 @@ func queueUpdateCommand() *cobra.Command {
 		},
 	}
 	s.add(c.Flags())
+	guard.add(c)
 	c.Flags().BoolVar(&s.noDeadLetters, flagNoDeadLetters, false, "keep failed messages in this queue")
 	c.MarkFlagsMutuallyExclusive(flagDeadLetters, flagNoDeadLetters)
 	c.Flags().StringVar(&uid, "uid", "", "update the queue only if it has this UID, and not if it has been recreated")
@@ -48,6 +51,9 @@ func queueUpdateCommand() *cobra.Command {
 		case len(args) == 1 && settings == client.Settings{}:
 			return exit.Usagef("nothing to change: give at least one setting")
 		case len(args) == 1:
+			if err := guard.checkUpdate(func() (client.Losses, error) { return api.QueueLosses(c.Context(), args[0], settings) }); err != nil {
+				return err
+			}
 			q, err := api.UpdateQueueByUID(c.Context(), args[0], uid, settings)
 			return r.printQueue(c, q, err)
 		case !removesRetention || !onlyRetention || r.json:

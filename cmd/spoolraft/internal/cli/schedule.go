@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
@@ -50,14 +52,17 @@ func schedulePutCommand() *cobra.Command {
 		file         string
 		attributes   []string
 		every, delay term.Seconds
+		replace      bool
 	)
 	c := &cobra.Command{
 		Use:        "put SCHEDULE [PAYLOAD]",
-		Short:      "Create or replace a schedule",
+		Short:      "Create or change a schedule",
 		SuggestFor: []string{"create", "add", "update"},
-		Long: `Create or replace a schedule, and show its next three ticks. The cluster stores one message
-for each tick. An equal schedule is left unchanged, and a pause stays in effect. The payload
-is the argument, a file, or empty. On Linux, it can also be piped to this command. Standard
+		Long: `Create or change a schedule, and show its next three ticks. The cluster stores one message
+for each tick. An existing schedule keeps its pause, and without --replace also its omitted
+options and payload.
+
+The payload is the argument or a file. On Linux, it can also be piped to this command. Standard
 input that the command only inherits, as in a loop, or that is silent for three seconds, is
 read only with --file -. See docs/guides/recurring-jobs.md.`,
 		Example: `  spoolraft schedule put nightly --cron '30 2 * * *' --time-zone Europe/Berlin --queue reports 'sales'
@@ -77,6 +82,7 @@ read only with --file -. See docs/guides/recurring-jobs.md.`,
 	f.StringVar(&m.Group, "group", "", "ordered group; a failed run blocks the later ones unless the queue has a dead-letter queue")
 	f.StringVar(&m.Tenant, "tenant", "", "tenant of the messages; with the queue's --tenant-concurrency 1, runs do not overlap")
 	f.StringArrayVar(&attributes, "attribute", nil, "attribute to deliver with the payload, as `NAME=VALUE`; repeat the flag for up to 30")
+	f.BoolVar(&replace, "replace", false, "give the omitted options and payload of an existing schedule their defaults")
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) (err error) {
 		switch {
 		case (s.Cron == "") == (every == 0):
@@ -98,16 +104,40 @@ read only with --file -. See docs/guides/recurring-jobs.md.`,
 				return err
 			}
 		} else if term.IsPipe(c.InOrStdin()) {
-			fmt.Fprintln(c.ErrOrStderr(), "The payload is empty. To read it from standard input, add --file -.")
+			fmt.Fprintln(c.ErrOrStderr(), "No payload was given. To read one from standard input, add --file -.")
 		}
 		s.EverySeconds, s.DelaySeconds, s.Attributes, s.Group, s.Tenant = every.Whole(), delay.Whole(), m.Attributes, m.Group, m.Tenant
 		body, _ := json.Marshal(s) // All of its types encode.
 		if _, err := httpapi.ParseSchedule(string(body)); err != nil {
 			return exit.Usagef("nothing was changed: %s", scheduleFlagNames.Replace(err.Error()))
 		}
+		if !replace {
+			was, err := api.Schedule(c.Context(), args[0])
+			if err != nil && !errors.Is(err, client.ScheduleNotFound) {
+				return err
+			}
+			s = keepOmittedOfSchedule(f, s, was.ScheduleSettings)
+			if hasPayload := len(args) > 1 || file != "" || len(s.Payload) > 0; !hasPayload {
+				s.Payload = was.Payload
+			}
+		}
 		stored, err := api.PutSchedule(c.Context(), args[0], s)
 		return r.printSchedule(c, stored, err)
 	})
+}
+
+func keepOmittedOfSchedule(f *pflag.FlagSet, s, was client.ScheduleSettings) client.ScheduleSettings {
+	if s.Cron != "" {
+		keep(f, "time-zone", &s.TimeZone, was.TimeZone)
+	}
+	if s.Group == "" && s.Tenant == "" { // A message cannot have both.
+		s.Group, s.Tenant = was.Group, was.Tenant
+	}
+	keep(f, "missed", &s.Missed, was.Missed)
+	keep(f, "delay", &s.DelaySeconds, was.DelaySeconds)
+	keep(f, "priority", &s.Priority, was.Priority)
+	keep(f, "attribute", &s.Attributes, was.Attributes)
+	return s
 }
 
 func scheduleActionCommand(verb, short string, act func(*client.Client, context.Context, string) (client.Schedule, error)) *cobra.Command {

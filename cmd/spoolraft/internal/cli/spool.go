@@ -71,15 +71,16 @@ func spoolGetCommand() *cobra.Command {
 
 func spoolUpdateCommand() *cobra.Command {
 	var (
-		r remote
-		s quotaFlags
+		guard lossGuard
+		r     remote
+		s     quotaFlags
 	)
 	c := &cobra.Command{
 		Use:   "update SPOOL",
 		Short: "Change the quotas of a spool, suspend it or resume it",
 		Long: `Change the quotas of a spool, suspend it or resume it. Omitted settings keep their
 values. A quota below the current usage rejects new sends and deletes nothing. A shorter
---max-retention, however, applies immediately to stored messages too.
+--max-retention, however, applies immediately to stored messages too, and needs --force.
 
 A suspended spool rejects every request for its queues and messages. Its messages are
 kept until their retention ends.`,
@@ -89,10 +90,14 @@ kept until their retention ends.`,
 		Args: cobra.ExactArgs(1),
 	}
 	s.add(c.Flags())
+	guard.add(c)
 	return r.spoolless(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		given := s.given(c.Flags())
 		if given == (client.SpoolSettings{}) {
 			return exit.Usagef("nothing to change: give at least one quota, or --suspend")
+		}
+		if err := guard.checkUpdate(func() (client.Losses, error) { return api.SpoolLosses(c.Context(), args[0], given) }); err != nil {
+			return err
 		}
 		changed, err := api.UpdateSpool(c.Context(), args[0], given)
 		return r.printSpool(c, changed, err)
@@ -102,22 +107,25 @@ kept until their retention ends.`,
 func spoolDeleteCommand() *cobra.Command {
 	var (
 		r     remote
-		force bool
+		guard lossGuard
 	)
 	c := &cobra.Command{
 		Use:   "delete SPOOL",
 		Short: "Delete a spool that is empty or suspended",
-		Long: `Delete a spool that has no queues or topics. With --force, delete a suspended spool with all
-its messages, queues, topics and schedules. It accepts no request meanwhile. The spool
+		Long: `Delete a spool that has no queues, topics or schedules. With --force, delete a suspended spool
+with all its messages, queues, topics and schedules. It accepts no request meanwhile. The spool
 default is then only emptied, and stays suspended.`,
 		Example: `  spoolraft spool delete team-a
   spoolraft spool delete moved --force`,
 		Args: cobra.ExactArgs(1),
 	}
-	c.Flags().BoolVar(&force, "force", false, "delete a suspended spool with everything in it")
+	guard.add(c)
 	return r.spoolless(c, func(c *cobra.Command, api *client.Client, args []string) error {
-		if force {
+		if guard.force {
 			return api.DeleteSuspendedSpool(c.Context(), args[0])
+		}
+		if err := guard.checkDeletion(func() (client.Losses, error) { return api.SpoolLosses(c.Context(), args[0], client.SpoolSettings{}) }); err != nil {
+			return err
 		}
 		err := api.DeleteSpool(c.Context(), args[0])
 		if errors.Is(err, client.SpoolNotEmpty) {

@@ -22,7 +22,7 @@ func TestASuspendedSpoolIsDeletedWithItsContents(t *testing.T) {
 		s.exits(exit.Refused, "suspend the spool first", "", "spool delete --force", spool)
 		s.ok("spool update --suspend", spool)
 	}
-	s.exits(exit.Refused, "--force", "", "spool delete shop")
+	s.exits(exit.Usage, "deletes all of its queues (2) and their messages (1 now)", "", "spool delete shop")
 	s.ok("spool delete --force shop")
 	s.ok("spool delete --force default")
 	s.prints("spool get default", "suspended")

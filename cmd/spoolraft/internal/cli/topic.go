@@ -96,24 +96,29 @@ because it was missing or draining.`,
 
 func topicUpdateCommand() *cobra.Command {
 	var (
-		r   remote
-		s   topicFlags
-		uid string
+		r     remote
+		s     topicFlags
+		guard lossGuard
+		uid   string
 	)
 	c := &cobra.Command{
 		Use:   "update TOPIC",
 		Short: "Change the settings of a topic",
 		Long: `Change the settings of a topic. Omitted settings keep their values. Changing
---dedup-window clears all deduplication keys of the topic.`,
+--dedup-window forgets all deduplication keys of the topic, and needs --force.`,
 		Example: `  spoolraft topic update orders --require-match`,
 		Args:    cobra.ExactArgs(1),
 	}
 	s.add(c.Flags())
+	guard.add(c)
 	c.Flags().StringVar(&uid, "uid", "", "update the topic only if it has this UID, and not if it has been recreated")
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		settings := s.given(c.Flags())
 		if settings == (client.TopicSettings{}) {
 			return exit.Usagef("nothing to change: give at least one setting")
+		}
+		if err := guard.checkUpdate(func() (client.Losses, error) { return api.TopicLosses(c.Context(), args[0], settings) }); err != nil {
+			return err
 		}
 		t, err := api.UpdateTopic(c.Context(), args[0], uid, settings)
 		return r.printTopic(c, t, err)
@@ -122,18 +127,24 @@ func topicUpdateCommand() *cobra.Command {
 
 func topicDeleteCommand() *cobra.Command {
 	var (
-		r   remote
-		uid string
+		r     remote
+		guard lossGuard
+		uid   string
 	)
 	c := &cobra.Command{
-		Use:     "delete TOPIC",
-		Short:   "Delete a topic",
-		Long:    "Delete a topic with its subscriptions and deduplication keys. Its copies stay in their queues.",
-		Example: `  spoolraft topic delete orders`,
+		Use:   "delete TOPIC",
+		Short: "Delete a topic",
+		Long: `Delete a topic with its subscriptions and deduplication keys. Its copies stay in their queues.
+A topic with a deduplication window needs --force.`,
+		Example: `  spoolraft topic delete orders --force`,
 		Args:    cobra.ExactArgs(1),
 	}
+	guard.add(c)
 	c.Flags().StringVar(&uid, "uid", "", "delete the topic only if it has this UID, which makes retries safe")
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
+		if err := guard.checkDeletion(func() (client.Losses, error) { return api.TopicLosses(c.Context(), args[0], client.TopicSettings{}) }); err != nil {
+			return err
+		}
 		return api.DeleteTopic(c.Context(), args[0], uid)
 	})
 }
@@ -169,16 +180,16 @@ func topicListCommand() *cobra.Command {
 
 func topicSubscribeCommand() *cobra.Command {
 	var (
-		r      remote
-		o      client.SubscribeOptions
-		filter string
+		r       remote
+		o       client.SubscribeOptions
+		filter  string
+		replace bool
 	)
 	c := &cobra.Command{
 		Use:   "subscribe TOPIC QUEUE",
 		Short: "Copy a topic's later messages to a queue",
-		Long: `Copy a topic's later messages to an existing queue. If the queue already subscribes, the
-command replaces its options, so omitting --filter removes the filter. A warning names
-the options that it has removed.
+		Long: `Copy a topic's later messages to an existing queue. If the queue already subscribes, omitted
+options keep their values, and --replace removes them instead.
 See docs/reference/http-topics.md#filters for the syntax of filters.`,
 		Example: `  spoolraft topic subscribe orders billing --filter '{"type": ["paid"]}'
   spoolraft topic subscribe orders review --filter '{"total": [{"numeric": [">=", 100]}]}' --filter-on payload`,
@@ -189,6 +200,7 @@ See docs/reference/http-topics.md#filters for the syntax of filters.`,
 	c.Flags().BoolVar(&o.SNSEnvelope, "sns-envelope", false, "deliver each copy to SQS consumers as an SNS notification")
 	c.Flags().StringVar(&o.DeadLetterQueue, "dead-letter-queue", "", "`queue` that gets the copies while the subscribed one is missing or draining")
 	c.Flags().BoolVar(&o.Unordered, "unordered", false, "store the copies without their group, so that they are delivered in parallel")
+	c.Flags().BoolVar(&replace, "replace", false, "remove the omitted options of an existing subscription, such as its filter")
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		switch {
 		case filter == "" && o.FilterOn != "":
@@ -198,15 +210,14 @@ See docs/reference/http-topics.md#filters for the syntax of filters.`,
 			return exit.Usagef(`nothing was changed: --filter must be a JSON object in single quotes, such as '{"type": ["paid"]}'`)
 		}
 		o.Filter = json.RawMessage(filter)
-		before, readErr := api.Topic(c.Context(), args[0]) // A key that may subscribe can lack the scope read.
-		s, err := api.Subscribe(c.Context(), args[0], args[1], o)
-		switch removed := removedOptions(before, s); {
-		case err != nil:
-		case readErr != nil:
-			noteWarning(c.ErrOrStderr(), "if the queue was subscribed before, its options were replaced; they could not be read, which needs the scope read")
-		case len(removed) > 0:
-			term.Notef(c.ErrOrStderr(), "warning: the subscription has lost these options; to keep them, repeat the command with: %s", strings.Join(removed, " "))
+		if !replace {
+			before, err := api.Topic(c.Context(), args[0])
+			if err != nil {
+				return err
+			}
+			o = keepOmitted(c.Flags(), o, before, args[1])
 		}
+		s, err := api.Subscribe(c.Context(), args[0], args[1], o)
 		for _, warning := range s.Warnings {
 			term.Notef(c.ErrOrStderr(), "warning: %s", warning)
 		}
@@ -217,30 +228,26 @@ See docs/reference/http-topics.md#filters for the syntax of filters.`,
 	})
 }
 
-// removedOptions returns, as flags for a shell, the options that a subscription had in the topic and has no longer.
-func removedOptions(before client.Topic, now client.Subscription) (flags []string) {
-	i := slices.IndexFunc(before.Subscriptions, func(s client.Subscription) bool { return s.Queue == now.Queue })
+// keepOmitted fills in the options without a flag from the queue's subscription, if the topic has one.
+func keepOmitted(f *pflag.FlagSet, o client.SubscribeOptions, topic client.Topic, queue string) client.SubscribeOptions {
+	i := slices.IndexFunc(topic.Subscriptions, func(s client.Subscription) bool { return s.Queue == queue })
 	if i < 0 {
-		return nil
+		return o
 	}
-	was := before.Subscriptions[i]
-	hadFilter := len(was.Filter) > 0
-	if hadFilter && len(now.Filter) == 0 {
-		flags = append(flags, "--filter '"+strings.ReplaceAll(filterText(was.Filter), "'", `'\''`)+"'")
+	was := topic.Subscriptions[i]
+	keep(f, "filter", &o.Filter, was.Filter)
+	keep(f, "filter-on", &o.FilterOn, was.FilterOn)
+	keep(f, "sns-envelope", &o.SNSEnvelope, was.SNSEnvelope)
+	keep(f, "dead-letter-queue", &o.DeadLetterQueue, was.DeadLetterQueue)
+	keep(f, "unordered", &o.Unordered, was.Unordered)
+	return o
+}
+
+// keep restores a stored value unless its flag was given.
+func keep[T any](f *pflag.FlagSet, flag string, to *T, stored T) {
+	if !f.Changed(flag) {
+		*to = stored
 	}
-	if hadFilter && was.FilterOn == "payload" && now.FilterOn != was.FilterOn {
-		flags = append(flags, "--filter-on payload")
-	}
-	if was.SNSEnvelope && !now.SNSEnvelope {
-		flags = append(flags, "--sns-envelope")
-	}
-	if was.DeadLetterQueue != "" && now.DeadLetterQueue == "" {
-		flags = append(flags, "--dead-letter-queue "+was.DeadLetterQueue)
-	}
-	if was.Unordered && !now.Unordered {
-		flags = append(flags, "--unordered")
-	}
-	return flags
 }
 
 func topicUnsubscribeCommand() *cobra.Command {

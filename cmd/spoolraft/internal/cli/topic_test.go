@@ -44,7 +44,7 @@ func TestTopicCommands(t *testing.T) {
 	s.ok("topic unsubscribe orders all")
 	s.prints("topic update orders --require-match", "Require match yes")
 	s.exits(exit.Refused, "no_subscription", "", "publish orders small")
-	s.ok("topic delete orders")
+	s.ok("topic delete orders --force")
 	s.exits(exit.Refused, "topic_not_found", "", "topic get orders")
 }
 
@@ -95,21 +95,16 @@ func TestBenchPublishes(t *testing.T) {
 	}
 }
 
-func TestSubscribeNamesTheOptionsThatItRemoves(t *testing.T) {
+func TestSubscribingAgainKeepsWhatIsOmitted(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
-	const all = `topic subscribe t q --filter {"a":["it's"]} --filter-on payload --sns-envelope --dead-letter-queue dead --unordered`
-	for _, line := range []string{"queue create q", "queue create dead", "topic create t", all, all} {
-		if got := s.exits(exit.Done, "", "", line); strings.Contains(got.stderr, "options") {
-			t.Errorf("%s warned: %s", line, got.stderr)
-		}
+	for _, line := range []string{
+		"queue create q", "queue create dead", "topic create t", "topic subscribe t q", "topic subscribe t q",
+		`topic subscribe t q --filter {"a":[12345678901234567891]} --filter-on payload --sns-envelope --unordered`,
+	} {
+		s.ok(line)
 	}
-	s.exits(exit.Done, `with: --filter '{"a":["it'\''s"]}' --filter-on payload --sns-envelope --dead-letter-queue dead --unordered`, "", "topic subscribe t q")
-}
-
-func TestSubscribeNeedsNoReadScope(t *testing.T) {
-	got, _ := run(t, "", strings.Fields("topic subscribe t q --json"), reply{status: 403, body: `{"message":"No."}`}, reply{status: 200, body: `{"queue":"q"}`})
-	if got.code != exit.Done || got.stdout != `{"queue":"q"}`+"\n" || !strings.Contains(got.stderr, "could not be read") {
-		t.Errorf("%+v", got)
-	}
+	s.prints("topic subscribe t q --dead-letter-queue dead", `sns,unordered payload {"a":[12345678901234567891]}`)
+	s.prints("topic subscribe t q --unordered=false", "sns payload", "q dead")
+	s.prints("topic subscribe t q --replace", "plain -")
 }

@@ -1,9 +1,10 @@
 package term
 
 import (
-	"strconv"
 	"strings"
 	"time"
+
+	"github.com/spoolraft/spoolraft/internal/loss"
 )
 
 // OneLine formats an error as one escaped line without a final period.
@@ -12,21 +13,7 @@ func OneLine(err error) string {
 }
 
 // Span formats seconds in the largest unit that divides them evenly.
-func Span(n int) string {
-	d := time.Duration(n) * time.Second
-	switch {
-	case n == 0:
-		return "0"
-	case d%(24*time.Hour) == 0:
-		return strconv.Itoa(n/86_400) + "d"
-	case d%time.Hour == 0:
-		return strconv.Itoa(n/3_600) + "h"
-	case d%time.Minute == 0:
-		return strconv.Itoa(n/60) + "m"
-	default:
-		return strconv.Itoa(n) + "s"
-	}
-}
+func Span(n int) string { return loss.Span(n) }
 
 // OrDash returns s, or a dash if it is empty.
 func OrDash(s string) string {

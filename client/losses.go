@@ -1,0 +1,39 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"net/url"
+)
+
+// Losses says what a change or a deletion would delete or forget. Each item is a phrase such as "forgets the
+// deduplication keys of the last 1h". The methods that return it change nothing and need the admin scope.
+type Losses struct {
+	Update []string `json:"update"` // of the given change
+	Delete []string `json:"delete"`
+}
+
+func lossesAt(path string) call { return call{method: http.MethodPost, path: path + "/losses"} }
+
+// QueueLosses previews [Client.UpdateQueue] and [Client.DeleteQueue].
+func (c *Client) QueueLosses(ctx context.Context, queue string, change Settings) (Losses, error) {
+	return fetch[Losses](ctx, c, lossesAt(c.queuePath(queue)).withJSON(change.body()))
+}
+
+// TopicLosses previews [Client.UpdateTopic] and [Client.DeleteTopic].
+func (c *Client) TopicLosses(ctx context.Context, topic string, change TopicSettings) (Losses, error) {
+	return fetch[Losses](ctx, c, lossesAt(c.topicPath(topic)).withJSON(change))
+}
+
+// SpoolLosses previews [Client.UpdateSpool] and [Client.DeleteSuspendedSpool].
+func (c *Client) SpoolLosses(ctx context.Context, spool string, change SpoolSettings) (Losses, error) {
+	return fetch[Losses](ctx, c, lossesAt(spoolPath(spool)).withJSON(change))
+}
+
+// ChannelLosses previews [Client.PutChannel] for an existing channel, and [Client.DeleteChannel]. The config may be nil.
+func (c *Client) ChannelLosses(ctx context.Context, name string, config json.RawMessage) (Losses, error) {
+	preview := lossesAt(channels + "/" + url.PathEscape(name))
+	preview.body = config
+	return fetch[Losses](ctx, c, preview)
+}

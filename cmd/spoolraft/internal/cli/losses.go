@@ -1,0 +1,51 @@
+package cli
+
+import (
+	"errors"
+	"net/http"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+)
+
+// lossGuard stops a command that would delete messages or forget deduplication keys, unless it has --force.
+type lossGuard struct {
+	force   bool
+	command *cobra.Command
+}
+
+// lossPreview asks the server what a command would lose.
+type lossPreview func() (client.Losses, error)
+
+func (g *lossGuard) add(c *cobra.Command) {
+	g.command = c
+	c.Flags().BoolVar(&g.force, "force", false, "go ahead even if this deletes messages or forgets deduplication keys")
+}
+
+func (g *lossGuard) checkUpdate(preview lossPreview) error {
+	return g.check(preview, "the change", func(l client.Losses) []string { return l.Update })
+}
+
+func (g *lossGuard) checkDeletion(preview lossPreview) error {
+	return g.check(preview, "the deletion", func(l client.Losses) []string { return l.Delete })
+}
+
+func (g *lossGuard) check(preview lossPreview, subject string, relevant func(client.Losses) []string) error {
+	if g.force {
+		return nil
+	}
+	all, err := preview()
+	e, isRefusal := errors.AsType[*client.Error](err)
+	switch lacksPreviews := isRefusal && e.Status == http.StatusNotFound && e.Kind == ""; {
+	case lacksPreviews:
+		noteWarning(g.command.ErrOrStderr(), "a node of 0.10.0 cannot tell whether "+subject+" deletes messages or forgets deduplication keys")
+	case err != nil:
+		return err
+	case len(relevant(all)) > 0:
+		return exit.Usagef("nothing was changed: %s %s; to accept that, add --force", subject, strings.Join(relevant(all), ", and "))
+	}
+	return nil
+}

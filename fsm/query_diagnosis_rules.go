@@ -14,6 +14,8 @@ const (
 	patienceMs = 60_000
 	// longLeaseMs is the length from which a lease is worth a notice, although it will expire.
 	longLeaseMs = 3_600_000
+	// blockingLeaseMs is the length beyond which a lease is the likely cause if a queue has stopped delivering.
+	blockingLeaseMs = 600_000
 	// examined limits the messages that a rule takes from one index.
 	examined = 32
 
@@ -235,6 +237,12 @@ func (e *examination) severityOfLease(x *message, ifOld Severity) Severity {
 	return severeIf(!isLastDelivery && e.lasted(x.firstReceivedMs), min(ifOld, SeverityNotice))
 }
 
+// isStalled reports whether a message has long been ready, and none has been received meanwhile.
+func (e *examination) isStalled() bool {
+	readyMs := e.stats.DeliverableSinceMs
+	return !e.q.settings.Paused && readyMs != 0 && e.lasted(readyMs) && e.lasted(e.q.lastReceiveMs)
+}
+
 func (e *examination) checkLeases() {
 	var named uint64
 	if f := e.finding(CauseGroupLeased); f != nil {
@@ -245,8 +253,8 @@ func (e *examination) checkLeases() {
 			continue
 		}
 		sinceMs := e.leasedSinceMs(&x)
-		ifOld := severeIf(x.dueMs-sinceMs > longLeaseMs, SeverityNotice)
-		if neverExpires := x.dueMs == 0; neverExpires {
+		ifOld := severeIf(x.dueMs-sinceMs >= longLeaseMs, SeverityNotice)
+		if neverExpires := x.dueMs == 0; neverExpires || e.isStalled() && x.dueMs-sinceMs > blockingLeaseMs {
 			ifOld = SeverityWarning
 		}
 		e.note(Finding{Cause: CauseLeased, Severity: e.severityOfLease(&x, ifOld), Count: e.stats.Pending, SinceMs: sinceMs, Message: e.example(number, x)})
@@ -350,6 +358,9 @@ func (e *examination) checkReady() {
 		f.Cause = CauseRateLimit
 		f.UntilMs = e.nowMs + wholeMs(waitMicros)
 	case e.hasConsumer():
+		if lease := e.finding(CauseLeased); isStalled && lease != nil && lease.Severity == SeverityWarning {
+			f.Severity = SeverityNormal // The lease is no sign of a consumer that is merely busy.
+		}
 		e.checkPriorities(f)
 	case e.finding(CauseDeadLetters) != nil:
 		return // Dead letters need no consumer.

@@ -70,6 +70,7 @@ func TestEachCauseAtOnceAndAfterTwoMinutes(t *testing.T) {
 			r.ok(fsm.Command{Op: fsm.OpDeleteQueue, Queue: "q", Drain: true})
 		}, "draining! leased", "draining! leased"},
 		"busy consumer": {nil, func(r *rig) { r.leaseFirstOf(plain, plain) }, "busy_consumers leased", "busy_consumers!! leased"},
+		"dead consumer": {func(s *fsm.Settings) { s.LeaseTimeoutSeconds = 3600 }, func(r *rig) { r.leaseFirstOf(plain, plain) }, "busy_consumers leased", "leased!! busy_consumers"},
 		"slow consumer": {nil, func(r *rig) {
 			r.ok(plain)
 			r.nowMs += 120_000

@@ -39,12 +39,19 @@ export class Problem extends Error {
   }
 }
 
+/** The error for a save that would overwrite what the user has not seen. shown is what the dialog began with, if anything. */
+export const conflict = (kind, name, shown) => new Problem(409, {
+  message: `The ${kind} ${name} ${shown ? 'has changed since you opened it' : 'exists already'}, so nothing was saved. Close this dialog to see it.`,
+});
+
 export const randomId = () => Array.from(crypto.getRandomValues(new BigUint64Array(2)), n => n.toString(36)).join('');
 
 let ahead = 0; // ms, of the node's clock where the browser's is wrong
 export const serverNow = () => Date.now() + ahead;
 
 const lost = 'This node is not responding. Try the console of another node.';
+
+const noQuorum = 'The cluster has no quorum, or this node is cut off from it.';
 
 /** A response of something between the browser and the node. It says nothing about the node or the key, so it has status 0. */
 function proxyProblem({ status, redirected }) {
@@ -60,7 +67,10 @@ async function problemOf(answer) {
   const body = await answer.json().catch(() => null);
   const asksForOtherLogin = answer.status === 401 && answer.headers.get('WWW-Authenticate') !== 'Bearer';
   const isGatewayError = answer.status === 502 || answer.status === 504;
-  return typeof body?.message !== 'string' || asksForOtherLogin || isGatewayError ? proxyProblem(answer) : new Problem(answer.status, body);
+  if (typeof body?.message !== 'string' || asksForOtherLogin || isGatewayError) return proxyProblem(answer);
+  const cause = answer.status === 503 && /because (.*(?:no leader|quorum|cannot be reached)[^.]*)\./.exec(body.message)?.[1];
+  const message = cause ? `${noQuorum} Nothing was changed, because ${cause}.` : body.message.replace('Retry after the time in Retry-After.', 'Try again in a moment.');
+  return new Problem(answer.status, { ...body, message });
 }
 
 const patience = 15_000; // ms, more than a node takes for an answer at worst
@@ -92,13 +102,22 @@ export async function call(method, path, { query = {}, headers = {}, body, signa
 export const read = async (path, options) => (await call('GET', path, options)).json();
 
 let behind = false; // the cluster cannot answer, so that this node does by its own state
+let lacksQuorum = false; // as the latest attempt to ask the cluster found
+
+/** Why the cluster cannot answer, as far as any key can tell. */
+export const outage = () => behind && lacksQuorum ? `${noQuorum} No message can be sent or received here.` : '';
+
+function isOutage(error) {
+  lacksQuorum = error.message.startsWith(noQuorum);
+  return error.status === 503;
+}
 
 /** Makes a call that only reads. */
 async function ask(method, path, options) {
   try {
     if (!behind) return await call(method, path, options);
   } catch (error) {
-    if (error.status !== 503 || error.kind === 'upgrade_pending') throw error;
+    if (error.kind === 'upgrade_pending' || !isOutage(error)) throw error;
     if (!behind) awaitCluster();
   }
   return call(method, path, { ...options, query: { ...options.query, consistency: 'stale' } });
@@ -107,7 +126,7 @@ async function ask(method, path, options) {
 /** Has this node answer until the cluster does, which is asked for what all of its versions know. */
 async function awaitCluster() {
   behind = true;
-  while (await read(inSpool('/stats'), { query: { limit: 1 } }).then(() => false, error => error.status === 503)) {
+  while (await read(inSpool('/stats'), { query: { limit: 1 } }).then(() => false, isOutage)) {
     await new Promise(resolve => setTimeout(resolve, 1000));
   }
   behind = false;
@@ -117,6 +136,29 @@ async function awaitCluster() {
 async function look(path, options) {
   const answer = await ask('GET', path, options);
   return { ...await answer.json(), heldTo: answer.headers.get('Spooler-Applied-Index') };
+}
+
+/** Deletes something, and resolves to null if it was gone, as after an attempt whose response was lost. */
+const remove = (path, query) => call('DELETE', path, { query }).catch(orNull);
+
+const orNull = error => error.kind?.endsWith('_not_found') ? null : Promise.reject(error);
+
+/** What a change with the given body would lose, as update, and what a deletion would, as delete. */
+export const losses = async (path, body, signal) => (await call('POST', `${path}/losses`, { body, signal })).json();
+
+/** A warning about the nodes that a change of an API key or a channel has not reached, or undefined. */
+export function uninformed(answer) {
+  if (!answer) return 'It was gone already, so this response cannot say whether every node knows that. The page Cluster shows the nodes that are down.';
+  const nodes = answer.headers.get('Spooler-Uninformed-Nodes');
+  return nodes ? `These nodes may not have learned of the change: ${nodes}. Until such a node reaches the leader again, it uses the earlier API keys and channels `
+    + 'for stale reads and for the http steps of channels. If a key or a secret has leaked, stop or reconnect these nodes.' : undefined;
+}
+
+/** Reads the key's terms again, and returns whether they have changed. */
+export async function keyHasChanged() {
+  const summary = () => JSON.stringify(terms && [scopesOf(terms), terms.spools]), before = summary();
+  await meetKey();
+  return summary() !== before;
 }
 
 /** Learns what the key may do, and returns that. */
@@ -133,7 +175,7 @@ export function forgetKey() {
   return taken;
 }
 
-const spoolPath = name => `/v1/spools/${encodeURIComponent(name)}`;
+export const spoolPath = name => `/v1/spools/${encodeURIComponent(name)}`;
 const inSpool = path => spoolPath(spool.get()) + path;
 export const queuePath = name => inSpool(`/queues/${encodeURIComponent(name)}`);
 
@@ -160,11 +202,18 @@ export const allQueues = (match, signal) => allPages(async page => (await look(i
 export const firstQueueNames = async (limit, signal) => (await look(inSpool('/queues'), { query: { limit }, signal })).items.map(({ name }) => name);
 
 export const history = (query, signal) => read(inSpool('/history'), { query, signal });
-const namesOf = kind => async match => (await look(inSpool(`/${kind}`), { query: { match, limit: 20 } })).items.map(({ name }) => name);
+export const reasons = (queue, query, signal) => look(`${queuePath(queue)}/reasons`, { query, signal });
+
+/** Returns a function that finds the first names that contain a text, beginning with the text itself, and whether there are more. */
+const namesOf = kind => async text => {
+  const [exact, some] = await Promise.all([`(?i)^${text}$`, `(?i)${text}`].map(match => look(inSpool(`/${kind}`), { query: { match, limit: 20 } })));
+  const names = [...new Set([...exact.items, ...some.items].map(({ name }) => name))];
+  return { names, more: Boolean(some.next) };
+};
 export const queueNames = namesOf('queues'), topicNames = namesOf('topics');
 export const createQueue = (name, settings) => call('PUT', queuePath(name), { body: JSON.stringify(settings) });
 export const changeQueue = (name, uid, settings) => call('PATCH', queuePath(name), { query: { uid }, body: JSON.stringify(settings) });
-export const deleteQueue = (name, uid, mode) => call('DELETE', queuePath(name), { query: { uid, mode } });
+export const deleteQueue = (name, uid, mode) => remove(queuePath(name), { uid, mode });
 export const messages = (queue, query, signal) => look(`${queuePath(queue)}/messages`, { query, signal });
 /** Lists all messages of a group with their handles. The listing is never stale, because it is acted on. */
 export const allOfGroup = (queue, group, signal) => allPages(page => read(`${queuePath(queue)}/messages`, { query: { group, handle: 'true', ...page }, signal }));
@@ -174,16 +223,19 @@ export const topicPath = (name, spoolName = spool.get()) => `${spoolPath(spoolNa
 export const topics = (query, signal) => look(inSpool('/topics'), { query, signal });
 export const topic = (name, signal, spoolName) => look(topicPath(name, spoolName), { signal });
 export const createTopic = (name, settings) => call('PUT', topicPath(name), { body: JSON.stringify(settings) });
-export const deleteTopic = (name, uid) => call('DELETE', topicPath(name), { query: { uid } });
+export const deleteTopic = (name, uid) => remove(topicPath(name), { uid });
 export const matchTopic = async (name, body) => (await call('POST', `${topicPath(name)}/match`, { body })).json();
 const subscriptionPath = (topic, queue) => `${topicPath(topic)}/subscriptions/${encodeURIComponent(queue)}`;
 export const subscribe = (topic, queue, body) => call('PUT', subscriptionPath(topic, queue), { body });
-export const unsubscribe = (topic, queue) => call('DELETE', subscriptionPath(topic, queue));
+export const unsubscribe = (topic, queue) => remove(subscriptionPath(topic, queue));
 
 const schedulePath = name => inSpool(`/schedules/${encodeURIComponent(name)}`);
 export const schedules = (query, signal) => read(inSpool('/schedules'), { query, signal });
+export const findSchedule = (name, signal) => read(schedulePath(name), { signal }).catch(orNull);
+export const putSchedule = (name, definition) => call('PUT', schedulePath(name), { body: JSON.stringify(definition) });
+export const nextTicks = async definition => (await (await call('POST', inSpool('/ticks'), { body: JSON.stringify(definition) })).json()).nextTicks;
 export const changeSchedule = (name, verb) => call('POST', `${schedulePath(name)}/${verb}`);
-export const deleteSchedule = name => call('DELETE', schedulePath(name));
+export const deleteSchedule = name => remove(schedulePath(name));
 
 /** Reads all topics or all schedules of a spool. */
 export const allOf = (kind, spoolName, signal) => allPages(query => look(`${spoolPath(spoolName)}/${kind}`, { query, signal }));
@@ -199,19 +251,20 @@ export async function spoolNames() {
 
 export const createSpool = (name, caps) => call('PUT', spoolPath(name), { body: JSON.stringify(caps) });
 export const changeSpool = (name, caps) => call('PATCH', spoolPath(name), { body: JSON.stringify(caps) });
-export const deleteSpool = name => call('DELETE', spoolPath(name));
+export const deleteSpool = name => remove(spoolPath(name));
 
 /** Documents are channels or connectors, whose configurations are text. */
 export const documents = (kind, query, signal) => read(`/v1/${kind}`, { query, signal });
-const documentPath = (kind, name) => `/v1/${kind}/${encodeURIComponent(name)}`;
+export const documentPath = (kind, name) => `/v1/${kind}/${encodeURIComponent(name)}`;
+export const findDocument = (kind, name) => read(documentPath(kind, name)).catch(orNull);
 export const putDocument = (kind, name, body) => call('PUT', documentPath(kind, name), { body });
-export const deleteDocument = (kind, name) => call('DELETE', documentPath(kind, name));
+export const deleteDocument = (kind, name) => remove(documentPath(kind, name));
 export const channelStatus = name => read(`${documentPath('channels', name)}/status`);
 
 export const keys = signal => read('/v1/keys', { signal });
 export const putKey = (id, terms) => call('PUT', `/v1/keys/${id}`, { body: JSON.stringify(terms) });
 export const changeKey = (id, terms) => call('PUT', `/v1/keys/${id}`, { headers: { 'If-Match': '*' }, body: JSON.stringify(terms) });
-export const deleteKey = id => call('DELETE', `/v1/keys/${id}`);
+export const deleteKey = id => remove(`/v1/keys/${id}`);
 
 /** Reads the message of a handle, whose payload may be large. On a busy queue, it may have changed state since it was listed. */
 export function inspect(handle) {
@@ -250,6 +303,12 @@ export async function find(what, signal) {
   const found = await Promise.all([look({}, await keyHeader(what)), ...(looksLikeId(what) ? [look({ id: what })] : [])]);
   const all = field => found.flatMap(result => result[field] ?? []);
   return { items: all('items'), publishes: all('publishes'), lostCopies: all('lostCopies'), otherCopiesAcked: found.some(result => result.otherCopiesAcked) };
+}
+
+/** Reads a message by its ID, and resolves to undefined if it has left its queue. */
+export async function findMessage(id, signal) {
+  const { items } = await read(inSpool('/messages'), { query: { id, handle: 'true' }, signal });
+  return items.find(({ state }) => state !== 'gone');
 }
 
 const jobPath = (queue, id) => `${queuePath(queue)}/jobs/${id}`;

@@ -1,7 +1,7 @@
 // The frame around the pages: who is asked, with which key, and which page it is.
 
-import { cluster, forgetKey, key, linkTo, may, meetKey, spool, spoolNames } from './api.js';
-import { h, notice, poll, rows } from './ui.js';
+import { cluster, forgetKey, key, keyHasChanged, linkTo, may, meetKey, outage, spool, spoolNames } from './api.js';
+import { go, h, notice, poll, rows } from './ui.js';
 import { clusterPage, forgetCluster, watch } from './cluster.js';
 import { verdict } from './advice.js';
 import { spoolsPage } from './spools.js';
@@ -67,7 +67,7 @@ function show() {
   if (!pageAt(path)) return showFirst();
   const [pattern, page, , ofSpool] = pageAt(path);
   if (ofSpool && !named) return location.replace(linkTo(location.hash.slice(1))); // a link from before addresses had the spool
-  const context = { signal: leave.signal, query: new URLSearchParams(query), refused, trouble: () => trouble || 'The cluster cannot serve this request right now.' };
+  const context = { signal: leave.signal, query: new URLSearchParams(query), refused, trouble: () => trouble || outage() || 'The cluster cannot serve this request right now.' };
   const samePage = main.dataset.path === address;
   const had = document.activeElement;
   main.dataset.path = address;
@@ -181,19 +181,26 @@ spoolForm.addEventListener('change', event => {
 });
 findForm.addEventListener('submit', event => {
   event.preventDefault();
-  location.hash = linkTo(`/messages?${new URLSearchParams({ find: findForm.find.value.trim() })}`);
+  go(linkTo(`/messages?${new URLSearchParams({ find: findForm.find.value.trim() })}`));
 });
 addEventListener('hashchange', show);
 await begin();
 
+/** Follows a key that is revoked or changed, so that the tab shows only what the key may see now. */
+async function lookAtKey() {
+  if (key.get() === null || !await keyHasChanged().catch(error => { refused(error); })) return;
+  forgetSends();
+  forgetCluster();
+  begin();
+}
+
 async function lookAtCluster() {
   if (key.get() === null) return;
+  if (!may('admin')) {
+    [trouble, health.className, health.textContent] = ['', 'state bad', outage() && 'No quorum'];
+    return;
+  }
   try {
-    if (!may('admin')) {
-      await meetKey(); // it may be revoked
-      [trouble, health.textContent] = ['', ''];
-      return;
-    }
     const now = await cluster();
     watch(now);
     const [kind, words, sentence] = verdict(now);
@@ -209,3 +216,4 @@ async function lookAtCluster() {
 
 // It is watched on every page, so that its history is there.
 poll(new AbortController().signal, 2000, lookAtCluster);
+poll(new AbortController().signal, 2000, lookAtKey);

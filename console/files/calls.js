@@ -18,7 +18,7 @@ export class Sending {
 
   /**
    * @param {string} path
-   * @param {{ headers: Record<string, unknown>, body: BodyInit }} request
+   * @param {{ headers: Record<string, unknown>, body: BodyInit }} request A message, or a batch of one.
    */
   constructor(path, request) {
     this.#path = path;
@@ -51,7 +51,9 @@ export class Sending {
     if (!this.uncertain) this.#name = await newName(signal);
     const headers = { ...this.#request.headers, ...this.#name && { 'Spoolraft-Call': this.#name } };
     try {
-      return await call('POST', this.#path, { ...this.#request, headers, query: { repeatable: this.uncertain }, signal });
+      const answer = await call('POST', this.#path, { ...this.#request, headers, query: { repeatable: this.uncertain }, signal });
+      if (this.#path.endsWith('-batch')) await checkItem(answer.clone());
+      return answer;
     } catch (error) {
       if (!(error instanceof Problem)) throw error;
       this.#forgotten = this.uncertain && error.kind === 'call_forgotten';
@@ -59,6 +61,15 @@ export class Sending {
       throw error;
     }
   }
+}
+
+/**
+ * Throws the error of a batch's only item.
+ * @param {Response} answer
+ */
+async function checkItem(answer) {
+  const { items: [item] } = await answer.json().catch(() => ({ items: [{ status: 0, message: 'The response broke off.' }] }));
+  if (item.status !== 200 && item.status !== 201) throw new Problem(item.status, item);
 }
 
 /** @param {AbortSignal} signal */

@@ -1,7 +1,8 @@
-import { channelStatus, deleteDocument, documents, putDocument } from './api.js';
+import { channelStatus, conflict, deleteDocument, documentPath, documents, findDocument, putDocument, uninformed } from './api.js';
 import { button, confirm, count, dialog, h, heading, moment, notice, plural, poll, problems, rows, set, table, tableRow } from './ui.js';
 import { editor } from './editor.js';
 import { field, naming } from './forms.js';
+import { confirmDeletion, lossQuestion } from './losses.js';
 import { outcomeSections, rejectedLately } from './outcomes.js';
 
 const colours = { loaded: 'good', loading: '', fallback: 'warn', quarantined: 'bad' };
@@ -12,7 +13,7 @@ const kinds = {
     one: 'channel', columns: [['Channel', 'name'], ['State'], ['Problem', 'wide']],
     example: { deduplication: { header: 'Idempotency-Key', window_secs: 3600 }, steps: [{ enqueue: { queue: 'orders' } }] },
     about: 'Changes apply immediately on every node. Keep secrets in the nodes’ environment, and refer to them as ${SPOOLRAFT_SECRET_NAME}.',
-    without: 'Deliveries to it will be rejected, and its deduplication keys are forgotten.',
+    without: 'Deliveries to it will be rejected.',
     told: ({ state, rejectedInARow, reason = rejectedInARow && rejectedLately(rejectedInARow) }) => [state, state === 'loaded' && reason ? 'warn' : colours[state], reason],
   },
   connectors: {
@@ -29,15 +30,24 @@ function askToPut(kind, now) {
   const { one, example, about } = kinds[kind];
   const name = !now && field('Name', { name: 'name', ...naming });
   const { element, save } = editor(JSON.stringify(now?.config ?? example, null, 2));
+  const loss = now && kind === 'channels' && lossQuestion(documentPath(kind, now.name));
   return confirm({
-    title: now ? `Edit ${one} ${now.name}` : `New ${one}`, text: about, field: h('div', { class: 'form' }, name, element), verb: 'Save',
-    act: () => save(text => putDocument(kind, now?.name ?? name.querySelector('input').value, text)),
+    title: now ? `Edit ${one} ${now.name}` : `New ${one}`, text: about, field: h('div', { class: 'form' }, name, element, loss?.element), verb: 'Save',
+    act: () => save(async text => {
+      const target = now?.name ?? name.control.value;
+      const stored = await findDocument(kind, target); // The request replaces whatever has the name.
+      if (stored?.version !== now?.version) throw conflict(one, target, now);
+      if (loss) await loss.check(text);
+      return uninformed(await putDocument(kind, target, text));
+    }),
   });
 }
 
-const askToDelete = (kind, { name }) => confirm({
-  title: `Delete ${kinds[kind].one} ${name}?`, text: kinds[kind].without, verb: 'Delete', danger: true, act: () => deleteDocument(kind, name),
-});
+function askToDelete(kind, { name }) {
+  const question = { title: `Delete ${kinds[kind].one} ${name}?`, text: kinds[kind].without };
+  if (kind === 'connectors') return confirm({ ...question, verb: 'Delete', danger: true, act: () => deleteDocument(kind, name) });
+  return confirmDeletion(documentPath(kind, name), { ...question, act: async () => uninformed(await deleteDocument(kind, name)) });
+}
 
 /** Names and values of what the API tells, in words. */
 const facts = (of, above = '') => Object.entries(of).flatMap(([name, value]) => {

@@ -43,7 +43,7 @@ export function editor(text) {
       throw new Error(`The configuration is not valid JSON: ${error.message}`);
     }
     try {
-      await put(area.value);
+      return await put(area.value);
     } catch (error) {
       if (error.details?.path) {
         area.setSelectionRange(...place(area.value, error.details.path));

@@ -18,7 +18,9 @@ function countOf(items, publishes) {
   return plural(Math.max(items.filter(({ movedTo }) => !movedTo).length, 1), 'message');
 }
 
-const matching = (kind, names, addressOf) => names.length ? [h('span', {}, `Matching ${kind}: `), ...names.map(name => h('a', { href: addressOf(name) }, name))] : [];
+const matching = (kind, { names, more }, addressOf, all) => names.length ? [
+  h('span', {}, `Matching ${kind}: `), ...names.map(name => h('a', { href: addressOf(name) }, name)), ...more ? [h('a', { href: all }, 'and more…')] : [],
+] : [];
 
 export function findPage({ signal, query, refused, trouble }) {
   const what = query.get('find') ?? '';
@@ -34,9 +36,9 @@ export function findPage({ signal, query, refused, trouble }) {
     return row;
   };
   const refresh = wrong.shown(async () => {
-    const named = list => isName.test(name) ? list(`(?i)${name}`) : Promise.resolve([]);
+    const named = list => isName.test(name) ? list(name) : { names: [] };
     const [trail, ofQueues, ofTopics] = await Promise.all([find(what, signal), named(queueNames), named(topicNames)]);
-    const exact = [ofQueues.includes(name) && pageOf(name), ofTopics.includes(name) && pageOfTopic(name)].filter(Boolean);
+    const exact = [ofQueues.names.includes(name) && pageOf(name), ofTopics.names.includes(name) && pageOfTopic(name)].filter(Boolean);
     const { items, publishes, lostCopies, otherCopiesAcked } = trail;
     const isPublish = publishes.length + lostCopies.length > 0 || otherCopiesAcked;
     const found = items.length > 0 || isPublish;
@@ -48,8 +50,8 @@ export function findPage({ signal, query, refused, trouble }) {
     const stored = items.filter(item => !isGone(item));
     rows(listing.body, stored, ({ queue, id }) => `${queue} ${id}`, row);
     listing.element.hidden = !stored.length;
-    say(queues, ...matching('queues', ofQueues, pageOf));
-    say(topics, ...matching('topics', ofTopics, pageOfTopic));
+    say(queues, ...matching('queues', ofQueues, pageOf, linkTo(`/queues?match=${name}`)));
+    say(topics, ...matching('topics', ofTopics, pageOfTopic, linkTo('/topics')));
   });
   poll(signal, 5000, refresh);
   return [h('p', { class: 'back' }, h('a', { href: linkTo('/queues') }, `← Queues in ${spool.get()}`)), h('h1', {}, what), queues, topics, summary, wrong.element, history, onlyLooks(), listing.element].filter(Boolean);

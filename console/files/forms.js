@@ -11,7 +11,7 @@ export const field = (label, attributes, hint, tag = 'input') => h('label', { cl
 export function nameField(label, name, list) {
   const names = h('datalist', { id: `${name}-names` });
   const suggest = list && (async ({ target: { value } }) => {
-    const found = await list(`(?i)${value}`).catch(() => []);
+    const { names: found = [] } = await list(value).catch(() => ({}));
     names.replaceChildren(...found.map(value => h('option', { value })));
   });
   const element = field(label, { name, list: names.id, oninput: suggest, onfocus: suggest, ...naming });

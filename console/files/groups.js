@@ -1,6 +1,7 @@
 // The part of a queue's page that filters its messages by group, and cancels a group's waiting messages.
 
-import { allOfGroup, may, settle, spool } from './api.js';
+import { allOfGroup, may, spool } from './api.js';
+import { Settler } from './message.js';
 import { button, confirm, filterForm, h, plural, waitFor } from './ui.js';
 
 /** Lists the group once, before it asks. A second attempt uses the same handles, so it cannot remove a later send. */
@@ -9,22 +10,15 @@ async function askToCancel(queue, group) {
   if (!listed) return;
   const left = listed.filter(({ state }) => state !== 'pending');
   const running = listed.length - left.length;
-  let cancelled = 0, changed = 0;
+  const settler = new Settler('discard');
   return confirm({
     title: `Cancel ${plural(left.length, 'waiting message')} of group ${group} in queue ${queue} in spool ${spool.get()}?`,
     text: 'They are deleted permanently, including delayed and failed ones. Messages in flight, and those sent from now on, stay.',
     verb: 'Discard', danger: true,
     act: async signal => {
       // The newest goes first, because discarding a group's first message makes the next one deliverable.
-      for (; left.length; left.pop()) {
-        try {
-          await settle('discard', left.at(-1).handle, signal);
-          cancelled++;
-        } catch (error) {
-          if (error.status !== 410) throw error;
-          changed++;
-        }
-      }
+      for (; left.length; left.pop()) await settler.settle(left.at(-1), signal);
+      const { done: cancelled, skipped: changed } = settler;
       return [
         `Cancelled ${plural(cancelled, 'message')}.`,
         running && `${plural(running, 'message was', 'messages were')} in flight and stayed.`,

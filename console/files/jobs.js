@@ -1,11 +1,10 @@
 // Bulk jobs, which act on all of a queue's messages that have a state, a tenant or a failure reason.
 
-import { jobs, openJob, spool, stopJob } from './api.js';
+import { jobs, openJob, queuePath, randomId, read, spool, stopJob } from './api.js';
 import { button, confirm, count, h, moment, plural, rows, set, waitFor } from './ui.js';
 import { checkbox, field, naming } from './forms.js';
-import { reveal } from './payload.js';
-import { hasReason } from './reasons.js';
-import { selectAll, selectionPrefix, whyNotMoved } from './selection.js';
+import { describeReason } from './reasons.js';
+import { selectionPrefix } from './selection.js';
 
 const actions = {
   recover: { verb: 'Recover', doing: 'Recovering', done: 'Recovered', means: 'They become visible again, with their retry counts reset.' },
@@ -23,22 +22,23 @@ const actions = {
 
 /** The buttons that start jobs. latest returns the statistics that the page shows. The caller shows the redrive button if it applies. */
 export function jobButtons(queue, filter, mayMove, latest, done) {
-  const { state, tenant, reason } = filter;
+  const { state, tenant } = filter, reason = filter.reason || filter.reasonContains;
   const make = (action, label = `${actions[action].verb} all${tenant || reason ? ' matches' : ''}…`) => button(label, () => ask(queue, action, filter, latest()).then(done), action === 'discard');
   const redrive = make('redrive');
   const buttons = [state === 'delayed' && make('run', `Run all${tenant || reason ? ' matches' : ''} now…`), state === 'failed' && make('recover'), mayMove && redrive, mayMove && make('move'), make('discard', state || tenant || reason ? undefined : 'Purge queue…')];
   return { redrive, buttons: state === 'pending' ? [] : buttons }; // jobs cannot select leased messages
 }
 
-/** Asks for confirmation, then starts a job for the messages that were counted. A job cannot select by reason, so the page does that. */
-async function ask(queue, action, { state, tenant, reason }, counts) {
-  const selection = reason && await waitFor('Counting the messages with this reason…',
-    (signal, report) => selectAll(queue, { state, tenant }, hasReason(reason), signal, n => report(`Searched ${plural(n, 'message')}.`)));
-  if (reason && !selection) return;
-  const id = `console-${crypto.getRandomValues(new BigUint64Array(1))[0].toString(36)}`; // the same for each attempt, so that one job starts
-  const { verb, means, done: past } = actions[action];
+/** Asks for confirmation, then starts a job for the messages that were counted. */
+async function ask(queue, action, filter, counts) {
+  const { state, tenant, reason, reasonContains } = filter, byReason = reason || reasonContains;
+  // The count is never stale, because it is acted on.
+  const matches = byReason && await waitFor('Counting the messages with this reason…', signal => read(`${queuePath(queue)}/reasons`, { query: filter, signal }));
+  if (byReason && !matches) return;
+  const id = `console-${randomId()}`; // the same for each attempt, so that one job starts
+  const { verb, means } = actions[action];
   const moves = action === 'move' || action === 'redrive';
-  const n = selection ? selection.size : state ? counts[state] : moves ? counts.total - counts.pending : counts.total;
+  const n = matches ? matches.messages : state ? counts[state] : moves ? counts.total - counts.pending : counts.total;
   const to = action === 'move' && field('Target queue', { name: 'to', ...naming });
   const pace = moves && field('Messages per second', { name: 'perSecond', type: 'number', min: 1, max: 1_000_000, placeholder: 'no limit' }, 'Limit the rate to avoid overloading consumers.');
   const includeLater = action === 'run' && h('input', { type: 'checkbox', name: 'includeLater' });
@@ -46,33 +46,29 @@ async function ask(queue, action, { state, tenant, reason }, counts) {
   const value = label => label && label.querySelector('input').value || undefined;
   const job = () => ({
     action: moves ? 'move' : action === 'run' ? 'recover' : action, state: state || undefined, tenant: tenant || undefined, to: value(to), toOrigin: action === 'redrive' || undefined,
-    asOf: state || !selection ? counts.asOf : undefined, // A selection's IDs already exclude later arrivals.
+    asOf: (matches || counts).asOf, reason: reason || undefined, reasonContains: reasonContains || undefined, expected: matches ? n : undefined,
     perSecond: Number(value(pace)) || undefined, includeLater: includeLater.checked || undefined,
   });
-  const runSelection = async (signal, report) => {
-    const tally = done => `${past} ${count(done)} of ${plural(n, 'message')}.`;
-    const finished = await selection.run(job(), signal, done => report(`${tally(done)} Cancel starts no further jobs.`));
-    const why = !finished ? 'A job was stopped or lost its target queue.' : moves ? whyNotMoved : action === 'run' ? 'The others were sent for later, or changed state in the meantime.' : 'The others changed state in the meantime.';
-    return `${tally(selection.done)} ${selection.done < n ? why : ''}`;
-  };
   const which = `${state && `${state} `}message`;
   return confirm({
     title: `${verb} ${n === 1 ? '' : 'all '}${n === undefined ? `${which}s` : plural(n, which)} of ${tenant && `tenant ${tenant} in `}queue ${queue} in spool ${spool.get()}?`,
-    text: `${reason && `Their failure reason contains “${reveal(reason)}”. `}${means} Messages that arrive from now on are not affected.${reason && ' Keep this page open until it is done.'}`,
+    text: `${byReason && `These are the messages ${describeReason(filter)}. `}${means} Messages that arrive from now on are not affected.`,
     field: moves ? h('div', { class: 'form' }, to, pace) : later,
     verb, danger: action === 'discard',
-    act: selection ? runSelection : () => openJob(queue, id, job()),
+    act: () => openJob(queue, id, job()),
   });
 }
 
 const ends = { done: '', stopped: 'The job was stopped. ', target_gone: 'The target queue was deleted. ' };
 
-function progress({ action, state, tenant, to, toOrigin, perSecond, status, expected, done, skipped, endedAt }) {
+function progress(job) {
+  const { action, state, tenant, to, toOrigin, perSecond, status, expected, done, whySkipped, endedAt } = job;
   const runsNow = action === 'recover' && state === 'delayed';
   const { doing, done: past } = actions[toOrigin ? 'redrive' : runsNow ? 'run' : action];
-  const which = `${state ? `${state} ` : ''}message`, where = (tenant ? ` of tenant ${tenant}` : '') + (to ? ` to ${to}` : '');
-  const why = runsNow ? 'the message was sent for later' : 'the message was in flight, its original queue is unknown or unavailable, or an earlier message of its group stayed here';
-  const stayed = skipped ? ` Skipped ${count(skipped)}: ${why}.` : '';
+  const which = `${state ? `${state} ` : ''}message`, where = [
+    tenant && ` of tenant ${tenant}`, (job.reason || job.reasonContains) && ` ${describeReason(job)}`, to && ` to ${to}`,
+  ].filter(Boolean).join('');
+  const stayed = whySkipped ? ` ${whySkipped}` : '';
   if (status !== 'running') return `${ends[status]}${past} ${plural(done, which)}${where} at ${moment(endedAt)}.${stayed}`;
   return `${doing} ${which}s${where}${perSecond ? ` at ${count(perSecond)} per second` : ''}: ${count(done)} of about ${count(expected)}.${stayed}`;
 }

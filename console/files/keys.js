@@ -1,4 +1,4 @@
-import { changeKey, deleteKey, keys, putKey, scopesOf, sha256 } from './api.js';
+import { changeKey, conflict, deleteKey, keys, putKey, scopesOf, sha256, uninformed } from './api.js';
 import { button, confirm, copyButton, h, heading, moment, poll, problems, rows, set, table, tableRow } from './ui.js';
 import { field } from './forms.js';
 
@@ -8,9 +8,10 @@ const scopes = { send: 'send messages', receive: 'receive, inspect, recover and 
 function termFields(now) {
   const name = field('Name', { name: 'name', value: now?.name, required: true, maxlength: 64, pattern: '[!-~]+', title: 'Use printable ASCII characters without spaces', autocomplete: 'off', spellcheck: 'false' }, 'Identifies the key’s owner in logs.');
   const boxes = Object.entries(scopes).map(([scope, means]) => h('label', { class: 'check' }, h('input', { type: 'checkbox', name: scope, checked: now && scopesOf(now).includes(scope) }), h('span', {}, h('b', {}, scope), ` ${means}`)));
-  const spools = field('Spools', { name: 'spools', value: now?.spools?.join(' '), pattern: '[A-Za-z0-9_:, \\-]*', placeholder: 'all', autocomplete: 'off', spellcheck: 'false' }, 'Restricts the key to these spools. Separate names with spaces.');
+  const spools = field('Spools', { name: 'spools', value: now?.spools?.join(' '), pattern: '[A-Za-z0-9_:, \\-]*', placeholder: now?.spools?.length === 0 ? 'none' : 'all', autocomplete: 'off', spellcheck: 'false' }, 'Restricts the key to these spools. Separate names with spaces.');
   const terms = () => {
-    const named = spools.querySelector('input').value.match(/[^, ]+/g);
+    const { value, defaultValue } = spools.control;
+    const named = value === defaultValue ? now?.spools : value.match(/[^, ]+/g); // A key whose spools were all deleted must not get every spool.
     return { name: name.querySelector('input').value, scopes: Object.keys(scopes).filter((_, i) => boxes[i].querySelector('input').checked), ...named && { spools: named } };
   };
   return { element: h('div', { class: 'form' }, name, h('fieldset', {}, h('legend', {}, 'Scopes'), boxes), spools), terms };
@@ -39,12 +40,20 @@ function askForKey() {
 function askToChange({ id, ...now }) {
   const { element, terms } = termFields(now);
   const explain = error => Promise.reject(error.kind === 'key_not_found' ? new Error('This API key was revoked in the meantime, and stays revoked. Create a new key instead.') : error);
-  return confirm({ title: `Edit API key ${now.name}`, text: 'Changes apply immediately on every node.', field: element, verb: 'Save', act: async () => { await changeKey(id, terms()).catch(explain); } });
+  const summary = key => JSON.stringify([key.name, scopesOf(key), key.spools]);
+  return confirm({
+    title: `Edit API key ${now.name}`, text: 'Changes apply immediately on every node that the cluster reaches.', field: element, verb: 'Save',
+    act: async signal => {
+      const stored = (await keys(signal)).items.find(key => key.id === id); // The request replaces every field.
+      if (stored && summary(stored) !== summary(now)) throw conflict('API key', now.name, now);
+      return uninformed(await changeKey(id, terms()).catch(explain));
+    },
+  });
 }
 
 const askToRevoke = ({ id, name }) => confirm({
-  title: `Revoke API key ${name}?`, text: 'Every node rejects the key and ends its requests in progress. You cannot undo this in the console.', verb: 'Revoke', danger: true,
-  act: () => deleteKey(id),
+  title: `Revoke API key ${name}?`, text: 'Every node that the cluster reaches rejects the key and ends its requests in progress. You cannot undo this in the console.', verb: 'Revoke', danger: true,
+  act: async () => uninformed(await deleteKey(id)),
 });
 
 const columns = [['Name', 'name'], ['Scopes', 'two'], ['Spools', 'two'], ['Created'], ['Last used'], ['', 'wide actions']];

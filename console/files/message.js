@@ -1,6 +1,6 @@
 // A message in a list, and what can be done to it.
 
-import { linkTo, may, mayReadPayloads, pageOf, settle, spool } from './api.js';
+import { findMessage, linkTo, may, mayReadPayloads, pageOf, settle, spool } from './api.js';
 import { button, confirm, count, h, moment, plural, set, setNumber, stateNames, tableRow, until } from './ui.js';
 import { preview, reveal, showPayload } from './payload.js';
 import { redriveAll } from './selection.js';
@@ -13,11 +13,11 @@ export const onlyLooks = () => !may('receive') && h('p', { class: may('peek') ? 
 
 const causes = { fail: 'failed by the consumer', nack: 'nacked, no retries left', lease: 'lease expired, no retries left', expiry: 'retention ended' };
 
-/** A message's latest failure reason, here or in the queue that it came from, made safe to display. */
-export const reasonOf = ({ reason, movedFrom }) => reveal(reason ?? movedFrom?.reason ?? '');
+/** A message's latest failure reason, made safe to display. Until it fails here, that is the one from the queue that it came from. */
+const reasonOf = ({ state, reason, movedFrom }) => reveal(reason ?? (state === 'failed' ? '' : movedFrom?.reason ?? ''));
 
 /** Splits a reason into its text and the suffix with a file and line, such as " (at shop/tasks.py:12)", which may be empty. */
-export const splitPlace = reason => reason.match(/^(.*?)( \(at [^\s()]+:\d+\)|)$/s).slice(1);
+const splitPlace = reason => reason.match(/^(.*?)( \(at [^\s()]+:\d+\)|)$/s).slice(1);
 
 /** A reason whose text is cut off after a few lines, and whose file and line stay visible. */
 function clampedReason(reason) {
@@ -119,25 +119,45 @@ const byState = messages => Object.entries(Object.groupBy(messages, message => m
 /** Asks, then runs, takes back, recovers, redrives or discards messages of a queue, which must be in the queue's order. */
 export const actOn = (verb, messages, queue) => verb === 'redrive' ? redriveAll(messages, queue) : settleAll(verb, messages, queue);
 
+/** Applies a verb to messages by their handles, and counts the outcomes, also across attempts whose responses were lost. */
+export class Settler {
+  done = 0;
+  skipped = 0; // they had changed state since they were listed
+  unsure = 0; // they changed state after an attempt without a response
+  #verb;
+  #unanswered = new Set();
+
+  constructor(verb) { this.#verb = verb; }
+
+  async settle({ id, handle }, signal) {
+    try {
+      await settle(this.#verb, handle, signal);
+      this.done++;
+    } catch (error) {
+      if (error.unknown) this.#unanswered.add(id);
+      if (error.status !== 410 && error.status !== 409) throw error;
+      if (!this.#unanswered.has(id)) this.skipped++;
+      else if (this.#verb !== 'discard') this.unsure++;
+      else if (await findMessage(id, signal)) this.skipped++;
+      else this.done++;
+    }
+  }
+}
+
 const atOnce = 6; // as many connections as a browser opens
 
 /** Asks, then runs, takes back, recovers or discards messages, each by itself: one that has moved on since it was listed is left alone. */
 function settleAll(verb, messages, queue) {
   const one = messages.length === 1;
   const left = new Set(messages);
-  let moved = 0;
+  const settler = new Settler(verb);
   const work = async signal => {
     for (const message of left) {
       left.delete(message); // no other worker takes it
-      try {
-        await settle(verb, message.handle, signal);
-      } catch (error) {
-        if (error.status !== 410 && error.status !== 409) {
-          left.add(message);
-          throw error;
-        }
-        moved++;
-      }
+      await settler.settle(message, signal).catch(error => {
+        left.add(message);
+        throw error;
+      });
     }
   };
   const means = {
@@ -156,7 +176,11 @@ function settleAll(verb, messages, queue) {
       const ended = await Promise.allSettled(Array.from({ length: atOnce }, () => work(signal)));
       const failed = ended.find(({ reason }) => reason);
       if (failed) throw failed.reason;
-      return moved && `${plural(moved, 'message')} changed state in the meantime and ${moved === 1 ? 'was' : 'were'} skipped.`;
+      const { skipped, unsure } = settler;
+      return [
+        unsure && `${plural(unsure, 'message')} changed state after an attempt whose response was lost, so that attempt has probably succeeded.`,
+        skipped && `${plural(skipped, 'message')} changed state in the meantime and ${skipped === 1 ? 'was' : 'were'} skipped.`,
+      ].filter(Boolean).join(' ') || undefined;
     },
   });
 }

@@ -5,13 +5,14 @@ import { groupPanel } from './groups.js';
 import { jobButtons, jobList } from './jobs.js';
 import { actOn, columns, messageRow, onlyLooks, permits, titleOf, verbs } from './message.js';
 import { reveal } from './payload.js';
-import { hasReason, reasonSummary, searchMessages } from './reasons.js';
+import { describeReason, reasonSummary } from './reasons.js';
 import { askToChange, askToDelete, askToPauseOrResume } from './settings.js';
 import { tenantCounts, tenantPanel } from './tenants.js';
 import { topicLinks } from './topics.js';
 import { lastReceive } from './queues.js';
 import { causeList } from './causes.js';
-import { describeSearch, findText } from './search.js';
+import { describeSearch, findText, followMatches } from './search.js';
+import { applies } from './trouble.js';
 import { saysDebounced } from './warnings.js';
 
 const states = Object.keys(stateNames);
@@ -20,13 +21,14 @@ const pageSize = 50;
 
 export function queuePage({ signal, query, refused, trouble }, name) {
   const [state, after, period, group, text] = ['state', 'after', 'period', 'group', 'text'].map(name => query.get(name) ?? '');
-  const [reason, tenant] = ['reason', 'tenant'].map(name => group || text && name === 'reason' ? '' : query.get(name) ?? ''); // A group excludes both, and a search excludes a reason.
-  const filter = { state, tenant, reason };
+  const tenant = group ? '' : query.get('tenant') ?? '';
+  const [reason, reasonContains] = ['reason', 'reasonContains'].map(name => group || text ? '' : query.get(name) ?? '');
+  const filter = { state, tenant, reason, reasonContains }, byReason = Boolean(reason || reasonContains), anyReason = { reason: '', reasonContains: '' };
   const address = change => `${pageOf(name)}?${new URLSearchParams(Object.entries({ ...filter, group, text, period, ...change }).filter(([, v]) => v))}`;
   const wrong = problems({ signal, refused, trouble });
   const settings = h('p', { class: 'soft' }), warnings = h('div', { role: 'status' }), overview = h('dl', { class: 'overview' });
-  const causes = causeList(may('receive') && ((verb, message) => actOn(verb, [message], name).then(refresh)), address({ state: 'failed', group: '', tenant: '', reason: '', text: '' }));
-  const searchForm = filterForm('payload', text, text => address({ text, reason: '' }), { name: 'contains', maxlength: 256 });
+  const causes = causeList(may('receive') && ((verb, message) => actOn(verb, [message], name).then(refresh)), address({ state: 'failed', group: '', tenant: '', ...anyReason, text: '' }));
+  const searchForm = filterForm('payload', text, text => address({ text, ...anyReason }), { name: 'text', maxlength: 256 });
   searchForm.classList.remove('foldable');
   const searched = h('p', { class: 'soft', role: 'status' }, 'Searching…');
   const charts = trafficCharts();
@@ -35,7 +37,7 @@ export function queuePage({ signal, query, refused, trouble }, name) {
   const tabs = ['', ...states].map((one, i) => h('a', { href: address({ state: one }), 'aria-current': one === state && 'true' }, `${stateNames[one] ?? 'All'} `, tabCounts[i]));
   const reasons = reasonSummary(name, filter, address, signal);
   const tenants = tenantPanel(name, tenant, tenant => address({ tenant }), signal);
-  const groups = groupPanel(name, group, group => address({ group, tenant: '', reason: '' }), () => refresh());
+  const groups = groupPanel(name, group, group => address({ group, tenant: '', ...anyReason }), () => refresh());
   const listing = table('Messages', [pick, ...columns]);
   listing.element.hidden = true;
   const next = h('a', { class: 'button', hidden: true }, text ? 'Continue the search' : 'Next page');
@@ -62,7 +64,7 @@ export function queuePage({ signal, query, refused, trouble }, name) {
     !group && !text && h('span', { class: 'row' }, bulk.buttons)); // A job cannot select a group or a text, so it would act on the whole queue.
   const owner = group ? ` of group ${group}` : tenant && ` of tenant ${tenant}`;
   const none = h('p', { class: 'panel empty', hidden: true },
-    state || owner ? `No ${state && `${(stateNames[state] ?? state).toLowerCase()} `}messages${owner}.` : 'The queue is empty.');
+    byReason ? `No ${after ? 'further ' : ''}message has this reason.` : state || owner ? `No ${state && `${(stateNames[state] ?? state).toLowerCase()} `}messages${owner}.` : 'The queue is empty.');
 
   const row = () => {
     const row = messageRow(pick, name, () => refresh());
@@ -82,7 +84,8 @@ export function queuePage({ signal, query, refused, trouble }, name) {
     };
   };
 
-  const pause = button('Pause…', () => askToPauseOrResume(queue).then(refresh));
+  const [pause, resume] = ['Pause…', 'Resume…'].map(label => button(label, () => askToPauseOrResume(queue).then(refresh)));
+  resume.hidden = true; // It is a remedy, so narrow screens do not fold it.
   const actions = h('span', { class: 'row foldable', hidden: true },
     may('send') && h('a', { class: 'button', href: linkTo(`/send?queue=${encodeURIComponent(name)}`) }, 'Send a message'),
     mayInSpools('admin') && [pause, button('Settings…', () => askToChange(queue).then(refresh)), button('Delete queue…', () => askToDelete(queue), true)]);
@@ -90,12 +93,13 @@ export function queuePage({ signal, query, refused, trouble }, name) {
   const sqs = h('details', { class: 'sqs', hidden: true }, h('summary', {}, 'SQS attributes and tags'), h('dl'));
   const about = h('div', { class: 'foldable' }, h('div', { class: 'about' }, settings, periodChoice(period, period => address({ after, period }))), sqs, charts.element);
   const pages = h('p', { class: 'row' }, after && h('a', { class: 'button', href: address({}) }, 'First page'), next);
-  const asked = { state, tenant, group, after, limit: pageSize, handle: 'true' };
+  const asked = { ...filter, group, after, limit: pageSize, handle: 'true' };
 
   let matches; // A search reads many payloads, so it is repeated only after the user has changed something.
   const list = async () => {
-    if (text) return matches ??= await findText(name, text, asked, signal);
-    return reason ? searchMessages(name, asked, hasReason(reason), signal) : messages(name, asked, signal);
+    if (!text) return messages(name, asked, signal);
+    matches = await (matches ? followMatches(matches, signal) : findText(name, text, asked, signal));
+    return matches;
   };
   const refresh = () => {
     matches = undefined;
@@ -115,9 +119,10 @@ export function queuePage({ signal, query, refused, trouble }, name) {
     set(settings, describe(queue.settings));
     sqs.hidden = !queue.sqs;
     say(sqs.lastChild, ...facts(sqsFacts(queue.sqs ?? {})));
-    set(pause, queue.settings.paused ? 'Resume…' : 'Pause…');
-    causes.show(queue.causes ?? []);
-    say(warnings, ...warningsOf(queue));
+    pause.hidden = Boolean(queue.settings.paused);
+    resume.hidden = !pause.hidden;
+    causes.show((queue.causes ?? []).filter(applies));
+    say(warnings, ...missingScopes(queue, holdsDeadLetters), ...warningsOf(queue));
     rows(overview, overviewOf(queue, target, queue.heldTo), ([term]) => term, factRow);
     actions.hidden = false;
     bulk.redrive.hidden = !holdsDeadLetters;
@@ -133,24 +138,24 @@ export function queuePage({ signal, query, refused, trouble }, name) {
     tools.hidden = !page.items.length && !page.next || !may('receive');
     none.hidden = page.items.length > 0 || text !== '';
     if (text) set(searched, describeSearch(page, after));
-    if (reason) set(none, `${page.next ? `None of the ${after ? 'next' : 'first'} ${count(page.searched)} messages` : `No ${after ? 'further ' : ''}message`} has this reason.`);
     choose();
     next.hidden = !page.next;
     next.href = address({ after: page.next });
     return queue;
   });
-  poll(signal, reason ? 5000 : 2000, update);
+  poll(signal, byReason || text ? 5000 : 2000, update);
   poll(signal, 2000, lookAtJobs); // apart: without a majority nobody tells of jobs
 
   const wide = matchMedia('(min-width: 701px)').matches; // The messages come before the charts, which narrow screens fold instead.
   return [
     h('p', { class: 'back' }, h('a', { href: linkTo('/queues') }, `← Queues in ${spool.get()}`)),
-    heading(name, chartsToggle('Charts and settings'), actions), topicLinks(name, signal), wrong.element, causes.element, warnings, overview,
+    heading(name, mayInSpools('admin') && resume, chartsToggle('Charts and settings'), actions), topicLinks(name, signal), wrong.element, causes.element, warnings, overview,
     !wide && about,
     !group && tenants.element, groups.element,
     h('div', { class: 'filters' }, h('nav', { class: 'tabs states', 'aria-label': 'Messages by state' }, tabs), mayReadPayloads() && searchForm),
     text && searched,
-    jobs.element, !group && !text && reasons.element, tools, onlyLooks(), listing.element, none,
+    jobs.element, !group && !text && reasons.element, byReason && h('p', { class: 'soft selected' }, `Only the messages ${describeReason(filter)} are listed.`),
+    tools, onlyLooks(), listing.element, none,
     pages,
     wide && about,
   ].filter(Boolean);
@@ -191,6 +196,12 @@ function factRow([term]) {
     },
   };
 }
+
+/** Says why the key gets no button for the remedy that a cause names. */
+const missingScopes = ({ settings: { paused } }, holdsDeadLetters) => [
+  paused && !mayInSpools('admin') && 'Your API key cannot resume this queue, because that needs the admin scope.',
+  holdsDeadLetters && !(may('receive') && may('send')) && 'Your API key cannot redrive messages, because that needs the receive and send scopes.',
+].filter(Boolean).map(text => h('p', { class: 'soft' }, text));
 
 /** The warnings about a queue's coalescing. One about a debounced group would repeat its cause. */
 const warningsOf = ({ warnings = [] }) => warnings.filter(text => !saysDebounced(text)).map(text => notice('warn', 'Warning:', text));

@@ -1,5 +1,5 @@
 import { allQueues, dedupHits, firstQueueNames, linkTo, mayInSpools, pageOf, spool, stats } from './api.js';
-import { ago, bytes, button, count, h, heading, plural, poll, problems, rate, rows, say, secondsSince, set, setNumber, span, table, tableRow } from './ui.js';
+import { ago, bytes, button, count, go, h, heading, plural, poll, problems, rate, rows, say, secondsSince, set, setNumber, span, table, tableRow } from './ui.js';
 import { Line, Rate, chartsToggle, levels, periodChoice, recalling, trafficCharts } from './charts.js';
 import { askForQueue } from './settings.js';
 import { colourOf, kindOf, namesWithTrouble, readTroubles, troubledNames, troubleNotices } from './trouble.js';
@@ -89,7 +89,7 @@ function reusing(maxAge, read) {
 }
 
 export function queuesPage({ signal, query, refused, trouble }) {
-  const match = query.get('match') ?? '', most = query.get('most') ?? '', page = Number(query.get('page') ?? 1), period = query.get('period') ?? '';
+  const match = query.get('match') ?? '', most = query.get('most') ?? '', page = Math.max(Number.parseInt(query.get('page')) || 1, 1), period = query.get('period') ?? '';
   const kind = query.get('trouble') ?? '';
   const address = of => `${linkTo('/queues')}?${new URLSearchParams(Object.entries({ period, trouble: kind, ...of }).filter(([, value]) => value))}`;
   const wrong = problems({ signal, refused, trouble });
@@ -100,7 +100,7 @@ export function queuesPage({ signal, query, refused, trouble }) {
   queues.element.hidden = true;
   const filter = h('input', { name: 'match', value: match, type: 'search', maxlength: 1000, autocomplete: 'off', spellcheck: 'false', placeholder: '^order-' });
   const order = h('select', { name: 'most', onchange: () => search() }, orders.map(([name, , by]) => h('option', { value: by, selected: by === most }, by === 'name' ? 'Name' : name)));
-  const search = event => { event?.preventDefault(); location.hash = address({ match: filter.value, most: order.value }); };
+  const search = event => { event?.preventDefault(); go(address({ match: filter.value, most: order.value })); };
   const at = h('span', { class: 'soft' });
   const [previous, next] = [[page - 1, 'Previous page'], [page + 1, 'Next page']].map(([page, name]) => h('a', { hidden: true, class: 'button', href: address({ match, most, page }) }, name));
 
@@ -133,7 +133,8 @@ export function queuesPage({ signal, query, refused, trouble }) {
       lookedAt = performance.now();
     }
     const matching = new Set(names);
-    return statsOf([...new Set([...first.filter(name => matching.has(name)), ...names])].slice((page - 1) * pageSize, page * pageSize));
+    const exact = most ? [] : names.filter(name => name.toLowerCase() === match.toLowerCase());
+    return statsOf([...new Set([...exact, ...first.filter(name => matching.has(name)), ...names])].slice((page - 1) * pageSize, page * pageSize));
   };
   const refresh = wrong.shown(async () => {
     const [troubles, scans] = await Promise.all([troublesOfSpool(), scanUndelivered([spool.get()])]);
@@ -146,6 +147,7 @@ export function queuesPage({ signal, query, refused, trouble }) {
     const ofRows = namesEveryQueue ? troubles : await troublesOf(now.queues.items.flatMap(({ name, settings }) => [name, settings.deadLetterQueue]));
     const items = now.queues.items.map(queue => ({ ...queue, troubles: ofRows, stale: now.heldTo }));
     const listed = names?.length ?? now.queueCount, first = (page - 1) * pageSize;
+    if (page > 1 && first >= listed) return location.replace(address({ match, most, page: Math.ceil(listed / pageSize) }));
     set(summary, `${plural(now.queueCount, 'queue')} in spool ${spool.get()}${listed === now.queueCount ? '' : `, ${listed ? count(listed) : 'none'} of them listed`}.`);
     queues.element.hidden = !items.length;
     rows(queues.body, items, queue => queue.uid, queueRow);

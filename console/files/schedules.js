@@ -5,11 +5,14 @@ import { Sending } from './calls.js';
 import { duration } from './forms.js';
 import { pagedListing } from './listing.js';
 import { attributeList, payloadViewer } from './payload.js';
+import { askForSchedule } from './scheduleform.js';
 import { asciiJSON, pathOf } from './send.js';
 import { ago, button, confirm, dialog, facts, h, heading, moment, plural, say, secondsSince, set, tableRow, until } from './ui.js';
 
 const columns = [['Schedule', 'name'], ['State', 'wide'], ['Ticks'], ['Sends to', 'two target'], ['Last tick'], ['Next tick', 'two labelled'], ['', 'wide actions']];
 const states = { active: ['Active', 'good'], paused: ['Paused', 'warn'], blocked: ['Blocked', 'bad'] };
+
+const mayDeclare = () => mayInSpools('admin') && mayInSpools('send');
 
 function askToPauseOrResume({ name, state }) {
   const verb = state === 'paused' ? 'Resume' : 'Pause';
@@ -36,18 +39,29 @@ function showMessage(schedule) {
   close.focus();
 }
 
+const maxAttributesHeader = 2048;
+
 /** The tick has milliseconds, so that a handler cannot take the message for a repeat of a planned tick. */
-function askToSend(schedule) {
-  const { name, queue, topic, tenant, group, delaySeconds, priority, attributes } = schedule, tick = new Date(serverNow()).toISOString();
+function sendingOf(schedule) {
+  const { name, tenant, group, delaySeconds, priority, payload, payloadBase64 } = schedule;
+  const attributes = { 'spoolraft.schedule': name, 'spoolraft.tick': new Date(serverNow()).toISOString(), ...schedule.attributes };
+  if (asciiJSON(attributes).length > maxAttributesHeader) { // Only a batch has room for them, but its response does not count the copies.
+    const item = { ...payloadBase64 ? { payloadBase64 } : { payload: payload ?? '' }, attributes, tenant, group, delaySeconds, priority };
+    return new Sending(`${pathOf(schedule)}-batch`, { headers: { 'Content-Type': 'application/json' }, body: JSON.stringify({ items: [item] }) });
+  }
   const headers = {
     'Content-Type': 'application/octet-stream',
-    'Spooler-Attributes': asciiJSON({ 'spoolraft.schedule': name, 'spoolraft.tick': tick, ...attributes }),
+    'Spooler-Attributes': asciiJSON(attributes),
     ...tenant && { 'Spooler-Tenant': tenant },
     ...group && { 'Spooler-Group': group },
     ...delaySeconds && { 'Spooler-Delay-Seconds': delaySeconds },
     ...priority && { 'Spooler-Priority': priority },
   };
-  const sending = new Sending(pathOf({ queue, topic }), { headers, body: bytesOf(schedule) });
+  return new Sending(pathOf(schedule), { headers, body: bytesOf(schedule) });
+}
+
+function askToSend(schedule) {
+  const { name, queue, topic } = schedule, sending = sendingOf(schedule);
   return confirm({
     title: `Send the message of schedule ${name} in spool ${spool.get()} now?`, verb: 'Send',
     text: `It goes to ${queue ? `queue ${queue}` : `topic ${topic}`} in addition to the planned ticks.`,
@@ -56,7 +70,8 @@ function askToSend(schedule) {
         if (!sending.uncertain) throw error;
         throw new Error(`The message may have been stored. ${sending.repeatable ? 'Press Send again. It will be stored only once.' : 'Check its target before you send it again.'}`);
       });
-      return answer.headers.get('Spooler-Copies') === '0' ? 'It was published, but reached no queue.' : `It is stored as ${answer.headers.get('Spooler-Message-Id')}.`;
+      const id = answer.headers.get('Spooler-Message-Id') ?? (await answer.json()).items[0].id;
+      return answer.headers.get('Spooler-Copies') === '0' ? 'It was published, but reached no queue.' : `It is stored as ${id}.`;
     },
   });
 }
@@ -69,7 +84,7 @@ function scheduleRow({ name }, refresh) {
   const pause = button('', () => askToPauseOrResume(latest).then(refresh));
   set(first, name);
   if (mayInSpools('admin') || mayInSpools('peek')) actions.append(button('Payload', () => showMessage(latest)));
-  if (mayInSpools('admin') && mayInSpools('send')) actions.append(button('Send now…', () => askToSend(latest)));
+  if (mayDeclare()) actions.append(button('Send now…', () => askToSend(latest)), button('Edit…', () => askForSchedule(latest).then(refresh)));
   if (mayInSpools('admin')) actions.append(pause, button('Delete…', () => askToDelete(name).then(refresh), true));
   return {
     element,
@@ -88,7 +103,8 @@ function scheduleRow({ name }, refresh) {
 }
 
 export const schedulesPage = context => [
-  heading('Schedules'),
-  h('p', { class: 'soft' }, `A schedule sends a message at each tick. The last and next ticks are in your time zone, ${new Intl.DateTimeFormat().resolvedOptions().timeZone}.`),
-  ...pagedListing(context, { path: '/schedules', caption: 'Schedules', columns, list: schedules, makeRow: scheduleRow, empty: 'There are no schedules. Create one with spoolraft schedule put.' }),
+  heading('Schedules', mayDeclare() && button('New schedule…', () => askForSchedule())),
+  h('p', { class: 'soft' }, `A schedule sends a message at each tick. The last and next ticks are in your time zone, ${new Intl.DateTimeFormat().resolvedOptions().timeZone}.`,
+    !mayDeclare() && ' Creating or editing one needs an API key with the admin and send scopes.'),
+  ...pagedListing(context, { path: '/schedules', caption: 'Schedules', columns, list: schedules, makeRow: scheduleRow, empty: 'There are no schedules.' }),
 ];

@@ -1,10 +1,10 @@
 // @ts-check
 // Finding the messages of a queue by a text in their payloads.
 
-import { searchPayloads } from './api.js';
+import { findMessage, searchPayloads } from './api.js';
 import { count, moment, plural } from './ui.js';
 
-/** @typedef {{ items: object[], next?: string, searched: number, unreadable: number, at: string }} Matches */
+/** @typedef {{ items: { id: string }[], found: number, next?: string, searched: number, unreadable: number, at: string }} Matches */
 
 const maxRequests = 10; // Each reads up to 20,000 payloads.
 
@@ -18,7 +18,7 @@ const maxRequests = 10; // Each reads up to 20,000 payloads.
  */
 export async function findText(queue, text, query, signal) {
   /** @type {Matches} */
-  const found = { items: [], next: query.after, searched: 0, unreadable: 0, at: new Date().toISOString() };
+  const found = { items: [], found: 0, next: query.after, searched: 0, unreadable: 0, at: new Date().toISOString() };
   for (let requests = 0; requests < maxRequests; requests++) {
     const step = await searchPayloads(queue, text, { ...query, after: found.next, limit: query.limit - found.items.length }, signal);
     found.items.push(...step.items);
@@ -27,7 +27,18 @@ export async function findText(queue, text, query, signal) {
     found.unreadable += step.unreadable ?? 0;
     if (!found.next || found.items.length === query.limit) break;
   }
-  return found;
+  return { ...found, found: found.items.length };
+}
+
+/**
+ * Brings the matches up to date without searching again, and drops those that have left the queue.
+ * @param {Matches} matches
+ * @param {AbortSignal} signal
+ * @returns {Promise<Matches>}
+ */
+export async function followMatches(matches, signal) {
+  const items = await Promise.all(matches.items.map(item => findMessage(item.id, signal).catch(() => item))); // The page reports errors.
+  return { ...matches, items: items.filter(Boolean) };
 }
 
 /**
@@ -35,9 +46,10 @@ export async function findText(queue, text, query, signal) {
  * @param {Matches} matches
  * @param {string} after The message after which it began, if it continues an earlier search.
  */
-export function describeSearch({ items, next, searched, unreadable, at }, after) {
+export function describeSearch({ items, found, next, searched, unreadable, at }, after) {
   const from = after ? ` after ${after}` : '';
   const to = next ? `up to message ${next}` : 'up to the end of the queue';
   const leftOut = unreadable ? ` The node could not read ${plural(unreadable, 'more payload')}, so search again later.` : '';
-  return `At ${moment(at)}, the search found ${count(items.length)} of ${plural(searched, 'message')}${from}, ${to}.${leftOut}`;
+  const gone = items.length < found ? ` Since then, ${count(found - items.length)} left the queue.` : '';
+  return `At ${moment(at)}, the search found ${count(found)} of ${plural(searched, 'message')}${from}, ${to}.${gone}${leftOut}`;
 }

@@ -1,8 +1,9 @@
 // What a queue is made and changed with.
 
-import { changeQueue, createQueue, deleteQueue, linkTo, pageOf, spool } from './api.js';
+import { allQueues, changeQueue, createQueue, deleteQueue, linkTo, pageOf, queuePath, spool, topics } from './api.js';
 import { confirm, h, plural, span } from './ui.js';
 import { backoff, bound, coalescing, deliveries, duration, durationOrNone, field, flag, members, naming, optionalName, whole } from './forms.js';
+import { confirmDeletion, lossQuestion } from './losses.js';
 
 const settings = [
   ['dedupWindowSeconds', 'Deduplication window', duration, 'How long a deduplication key is remembered, such as 1h 30m. With 0, sends that have a key are rejected.'],
@@ -12,7 +13,7 @@ const settings = [
   ['unlimitedRetries', 'Unlimited retries.', flag, 'Ignore the maximum number of retries.'],
   ['deadLetterQueue', 'Dead-letter queue', optionalName, 'An existing queue that failed messages move to, including those that have already failed.'],
   ['deadLetterExpired', 'Dead-letter expired messages.', flag, 'If there is a dead-letter queue, move them there instead of deleting them.'],
-  ['retentionSeconds', 'Retention', durationOrNone, 'How long a message is kept after it first becomes visible. With none, it stays until someone settles it.'],
+  ['retentionSeconds', 'Retention', durationOrNone, 'How long a message is kept after it first becomes visible, such as 4d. A number alone means seconds. With none, it stays until someone settles it.'],
   ['recvRateLimit', 'Receive rate limit', deliveries, 'For example, 100/s or 100/s burst 500.'],
   ['tenantConcurrency', 'Tenant concurrency', bound(whole), 'How many messages of each tenant can be in flight. Messages without a tenant count as one tenant.'],
   ['coalesce', 'Coalescing', coalescing, 'A new message replaces the waiting one of its group. With throttle it keeps the earlier time, and with debounce its own delay. It needs a dead-letter queue, and cannot be changed later.'],
@@ -51,19 +52,15 @@ export function askForQueue() {
 /** Changes the queue that is shown, and none that was made since by its name. */
 export function askToChange({ name, uid, settings: now }) {
   const { fields, given } = settingFields(changeable, now);
-  const agree = h('input', { type: 'checkbox', name: 'forget' });
-  const warning = h('label', { class: 'check notice warn', hidden: true }, agree,
-    h('span', {}, `Forget all deduplication keys of ${name}. Changing the window does this, so a repeat of an earlier send will be stored as a new message.`));
-  const warn = () => {
-    agree.required = now.dedupWindowSeconds > 0 && 'dedupWindowSeconds' in given();
-    warning.hidden = !agree.required;
-  };
+  const loss = lossQuestion(queuePath(name));
   return confirm({
     title: `Settings of queue ${name} in spool ${spool.get()}`, text: 'Changes to the lease timeout, retries and backoff apply from the next delivery. Other changes apply immediately.',
-    field: h('div', { class: 'form columns', oninput: warn }, fields.slice(0, 2), warning, fields.slice(2)), verb: 'Save',
+    field: h('div', { class: 'form columns' }, fields, loss.element), verb: 'Save',
     act: async () => {
       const change = given();
-      if (Object.keys(change).length) await changeQueue(name, uid, change);
+      if (!Object.keys(change).length) return;
+      await loss.check(JSON.stringify(change));
+      await changeQueue(name, uid, change);
     },
   });
 }
@@ -80,14 +77,25 @@ export function askToPauseOrResume({ name, uid, stats, settings: { paused, effec
   });
 }
 
+/** Names the queues and topics that send their messages to a queue. */
+async function rolesOf(name, signal) {
+  const [queues, { items }] = await Promise.all([allQueues('', signal), topics({ queue: name, limit: 1000 }, signal)]);
+  const topicsWith = role => items.filter(({ subscriptions }) => subscriptions.some(one => one[role] === name));
+  const sentence = (start, some) => some.length && `${start} ${some.slice(0, 5).map(one => one.name).join(', ')}${some.length > 5 ? ` and ${some.length - 5} more` : ''}.`;
+  return [
+    sentence('It is the dead-letter queue of', queues.filter(({ settings }) => settings.deadLetterQueue === name)),
+    sentence('It subscribes to, and will miss the messages of,', topicsWith('queue')),
+    sentence('It takes the dead letters of the subscriptions of', topicsWith('deadLetterQueue')),
+  ].filter(Boolean).join(' ');
+}
+
 /** Deletes the queue that is shown, and none that was made since by its name. */
 export function askToDelete({ name, uid, stats }) {
   const drain = h('input', { type: 'checkbox', name: 'drain' });
-  return confirm({
+  return confirmDeletion(queuePath(name), {
     title: `Delete queue ${name} in spool ${spool.get()} and its ${plural(stats.total, 'message')}?`,
-    text: 'Its messages and deduplication keys are deleted permanently.',
+    text: signal => rolesOf(name, signal),
     field: h('label', { class: 'check' }, drain, 'Drain first: reject sends, and delete the queue once it is empty'),
-    verb: 'Delete', danger: true,
     act: async () => {
       await deleteQueue(name, uid, drain.checked ? 'drain' : 'force');
       location.hash = linkTo('/queues');

@@ -1,6 +1,7 @@
-import { changeSpool, createSpool, deleteSpool, linkTo, may, spool, spools } from './api.js';
+import { changeSpool, createSpool, deleteSpool, linkTo, may, spool, spoolPath, spools } from './api.js';
 import { button, bytes, confirm, count, h, heading, poll, problems, rows, set, table, tableRow } from './ui.js';
 import { bound, duration, field, members, naming, size, whole } from './forms.js';
+import { confirmDeletion, lossQuestion } from './losses.js';
 
 /** What a spool may be held to. A limit of 0 is none. */
 const cap = (name, unit, used, most, format = count) => ({
@@ -18,7 +19,7 @@ export const caps = [
 
 const limits = [
   ...caps.map(({ name, most }) => [most, `Maximum ${name.toLowerCase()}`, bound(most === 'maxDataBytes' ? size : whole), most === 'maxDataBytes' && 'For example, 10 GiB.']),
-  ['maxRetentionSeconds', 'Maximum retention', bound(duration), 'For example, 7d. It also applies to queues that have a longer retention, or none.'],
+  ['maxRetentionSeconds', 'Maximum retention', bound(duration), 'For example, 7d. A number alone means seconds. It also applies to queues that have a longer retention, or none.'],
 ];
 
 function askForSpool() {
@@ -32,12 +33,15 @@ function askForSpool() {
 
 function askToChange(now) {
   const { fields, given } = members(limits, now);
+  const loss = lossQuestion(spoolPath(now.name));
   return confirm({
-    title: `Quotas of spool ${now.name}`, text: 'Requests that exceed a quota are rejected. Lowering a size quota deletes nothing, but setting or lowering the maximum retention immediately deletes older messages.',
-    field: h('div', { class: 'form' }, fields), verb: 'Save',
+    title: `Quotas of spool ${now.name}`, text: 'Requests that exceed a quota are rejected. Lowering a size quota deletes nothing.',
+    field: h('div', { class: 'form' }, fields, loss.element), verb: 'Save',
     act: async () => {
       const change = given();
-      if (Object.keys(change).length) await changeSpool(now.name, change);
+      if (!Object.keys(change).length) return;
+      await loss.check(JSON.stringify(change));
+      await changeSpool(now.name, change);
     },
   });
 }
@@ -49,8 +53,8 @@ const askToSuspend = ({ name, suspended }) => confirm({
   act: () => changeSpool(name, { suspended: !suspended }),
 });
 
-const askToDelete = ({ name }) => confirm({
-  title: `Delete spool ${name}?`, text: 'The spool must have no queues. API keys stored in the cluster lose their access to it.', verb: 'Delete', danger: true,
+const askToDelete = ({ name }) => confirmDeletion(spoolPath(name), {
+  title: `Delete spool ${name}?`, text: 'The spool must have no queues. API keys stored in the cluster lose their access to it.',
   act: () => deleteSpool(name),
 });
 

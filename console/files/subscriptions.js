@@ -1,6 +1,6 @@
 // The dialogs that subscribe a queue to a topic and try a filter. A filter is always text here, because JSON.parse rounds large numbers.
 
-import { matchTopic, queueNames, spool, subscribe, topic, unsubscribe } from './api.js';
+import { matchTopic, Problem, queueNames, spool, subscribe, topic, unsubscribe } from './api.js';
 import { attributesField, attributesOf, field, flag, members, nameField, optionalLabel, optionalName } from './forms.js';
 import { reveal } from './payload.js';
 import { button, confirm, dialog, h, notice, plural } from './ui.js';
@@ -97,7 +97,7 @@ export function askToSubscribe(topicName, shown) {
       // The request replaces every field, so it could remove a filter that the user has never seen.
       const stored = (await topic(topicName, signal)).subscriptions.find(one => one.queue === queue);
       if (settingsOf(stored) !== settingsOf(shown)) {
-        throw new Error(`${shown ? 'The subscription has changed since you opened it' : `The queue ${queue} already subscribes`}, so nothing was saved. Close this dialog to see it.`);
+        throw new Problem(409, { message: `${shown ? 'The subscription has changed since you opened it' : `The queue ${queue} already subscribes`}, so nothing was saved. Close this dialog to see it.` });
       }
       await subscribe(topicName, queue, body); // The topic's page shows any warnings.
     },

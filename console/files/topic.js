@@ -1,10 +1,11 @@
 // A topic's page, which shows where its messages go and at what rate.
 
-import { deleteTopic, linkTo, may, mayInSpools, pageOf, spool, topic } from './api.js';
+import { deleteTopic, linkTo, may, mayInSpools, pageOf, spool, topic, topicPath } from './api.js';
 import { Rate, rateChart } from './charts.js';
+import { confirmDeletion } from './losses.js';
 import { reveal } from './payload.js';
 import { askToSubscribe, askToUnsubscribe, showTrial } from './subscriptions.js';
-import { button, confirm, count, facts, h, heading, notice, plural, poll, problems, rate, rows, say, set, setNumber, span, table, tableRow } from './ui.js';
+import { button, count, facts, h, heading, notice, plural, poll, problems, rate, rows, say, set, setNumber, span, table, tableRow } from './ui.js';
 
 const columns = [['Queue', 'name'], ['Filter', 'wide filter'], ['Copied', 'n'], ['Filtered out', 'n'], ['Missed', 'n rare'], ['Dead-lettered', 'n rare'], ['Copies/s', 'n'], ['', 'wide actions']];
 
@@ -60,10 +61,9 @@ function warningsOf(subscriptions) {
   ].filter(Boolean);
 }
 
-const askToDelete = ({ name, uid, subscriptionCount }) => confirm({
+const askToDelete = ({ name, uid, subscriptionCount }) => confirmDeletion(topicPath(name), {
   title: `Delete topic ${name} in spool ${spool.get()} and its ${plural(subscriptionCount, 'subscription')}?`,
-  text: 'Publishes to it will be rejected, and its deduplication keys are forgotten. The queues keep their messages.',
-  verb: 'Delete', danger: true,
+  text: 'Publishes to it will be rejected. The queues keep their messages.',
   act: async () => {
     await deleteTopic(name, uid);
     location.hash = linkTo('/topics');

@@ -1,7 +1,7 @@
 // @ts-check
 // The troubles of spools, and the causes of a queue's waits. The server finds them and puts them into words.
 
-import { linkTo, troubles } from './api.js';
+import { linkTo, outage, troubles } from './api.js';
 import { button, count, h, linkList, notice, span } from './ui.js';
 
 /**
@@ -18,6 +18,9 @@ const colours = { error: 'bad', warning: 'warn', notice: 'info', normal: 'soft' 
 /** @param {Explanation} explanation */
 export const colourOf = ({ severity }) => colours[severity] ?? 'warn';
 
+/** Without a quorum, no consumer can receive, so none is to blame. @param {Explanation} explanation */
+export const applies = ({ cause }) => !outage() || !['no_consumer', 'busy_consumers'].includes(cause);
+
 /**
  * Reads the troubles of a spool, or only those of the named queues.
  * @param {string} spool
@@ -28,7 +31,7 @@ export const colourOf = ({ severity }) => colours[severity] ?? 'warn';
 export async function readTroubles(spool, signal, names) {
   /** @type {{ items: (Explanation & { queues?: TroubledQueue[] })[] }} */
   const { items } = await troubles(spool, { queue: names }, signal);
-  return items.map(item => ({ ...item, queues: (item.queues ?? []).map(queue => ({ ...queue, spool })) }));
+  return items.filter(applies).map(item => ({ ...item, queues: (item.queues ?? []).map(queue => ({ ...queue, spool })) }));
 }
 
 /** The names of the queues in trouble, the most severe first. @param {Trouble[]} all */

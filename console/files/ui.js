@@ -18,13 +18,19 @@ export const button = (label, onclick, danger) => h('button', { type: 'button', 
 /** The heading of a page, and what can be done there. */
 export const heading = (title, ...actions) => h('div', { class: 'heading' }, h('h1', {}, title), actions);
 
+/** Goes to an address. If the page has it already, the page starts anew, so that a search can be repeated. */
+export function go(address) {
+  if (new URL(address, location.href).href === location.href) dispatchEvent(new Event('hashchange'));
+  else location.hash = address;
+}
+
 /** A form that filters a list by one value. addressOf returns the link to the list for a value, which is empty for no filter. */
 export function filterForm(name, value, addressOf, attributes) {
   const label = `Filter by ${name}`;
   const input = h('input', { name, type: 'search', value, placeholder: label, 'aria-label': label, autocomplete: 'off', spellcheck: 'false', ...attributes });
   const onsubmit = event => {
     event.preventDefault();
-    location.hash = addressOf(input.value.trim());
+    go(addressOf(input.value.trim()));
   };
   return h('form', { class: `row filter ${value ? '' : 'foldable'}`, role: 'search', onsubmit }, input, h('button', {}, 'Filter'), value !== '' && h('a', { class: 'button', href: addressOf('') }, 'Show all'));
 }
@@ -218,27 +224,31 @@ export function waitFor(title, work) {
  */
 export function confirm({ title, text, field, verb, danger, act }) {
   const result = h('div', { role: 'alert' });
-  const go = h('button', { class: danger ? 'main danger' : 'main' }, verb);
+  const main = h('button', { class: danger ? 'main danger' : 'main' }, verb);
   const close = h('button', { type: 'button', onclick: () => box.close() }, 'Cancel');
   const gone = new AbortController();
+  let unanswered = false; // an attempt may have had its effect
   const submit = async event => {
     event.preventDefault();
-    if (go.disabled) return;
-    go.disabled = true;
+    if (main.disabled) return;
+    main.disabled = true;
     try {
       const said = await act(gone.signal, progress => say(result, notice('info', null, progress)));
       if (typeof said !== 'string' && !(said instanceof Node)) return box.close();
       result.replaceChildren(notice('info', null, said));
-      question.hidden = go.hidden = true;
+      question.hidden = main.hidden = true;
       set(close, 'Close');
     } catch (error) {
-      result.replaceChildren(notice('bad', null, error.message));
-      go.disabled = false;
+      const collides = unanswered && (error.status === 409 || error.status === 410);
+      const context = collides ? 'An earlier attempt got no response, and has probably made this change.' : error.unknown && 'The change may have been made, and it is safe to try again.';
+      unanswered ||= error.unknown;
+      result.replaceChildren(notice(collides ? 'warn' : 'bad', context || null, error.message));
+      main.disabled = false;
     }
     if (!question.contains(document.activeElement)) close.focus();
   };
   const question = h('div', {}, h('p', {}, text), field);
-  const box = dialog(title, h('form', { onsubmit: submit, oninput: () => result.replaceChildren() }, question, result, h('div', { class: 'row buttons' }, go, close)));
+  const box = dialog(title, h('form', { onsubmit: submit, oninput: () => result.replaceChildren() }, question, result, h('div', { class: 'row buttons' }, main, close)));
   (field && !danger && field.querySelector('input, textarea') || close).focus();
   return new Promise(resolve => box.addEventListener('close', () => { gone.abort(); resolve(); }));
 }

@@ -24,7 +24,7 @@ func selectedDeadLetters(t *testing.T, b *browser, c *client.Client) {
 	reasons := []string{
 		"mailbox ann@example.com is full (order 17)", "mailbox bob@example.org is full (order 18)", timeout, timeout, timeout, "HTTP 404 from the relay",
 		"mailbox cy@example.net is full (order 9f3a-21)", "mailbox di@example.com is full (order 20)", timeout, "mailbox ed@example.com\nis full (order 21)",
-		"user ann is unknown", "user bob is unknown", "user cy is unknown", "user di is unknown",
+		"user 'ann' is unknown", "user 'bob' is unknown", "user 'cy' is unknown", "user 'di' is unknown",
 	}
 	for i, reason := range reasons {
 		_, err = c.Send(t.Context(), "mail:fifo", client.Message{Payload: []byte{'a' + byte(i)}, Key: fmt.Sprint("mail-", i)})

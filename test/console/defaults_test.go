@@ -184,6 +184,10 @@ func changeRetention(q *defaultQueue) {
 		q.press("Settings")
 		q.await("the retention "+step.was, `document.querySelector('[name=retentionSeconds]')?.value === '`+step.was+`'`)
 		q.replace("retentionSeconds", step.typed)
+		if step.was == "none" {
+			q.submit("expires the messages older than 2h")
+			q.click("[name=forget]")
+		}
 		q.agree()
 		q.see(step.summary)
 		q.shows("tbody tr", step.expiry)

@@ -37,9 +37,8 @@ func TestQueueAndPayload(t *testing.T) {
 	b.see("Lease timeout 1m 30s")
 	b.press("Settings")
 	b.replace("dedupWindowSeconds", "2h")
-	b.see("Forget all deduplication keys of orders")
+	b.submit("forgets the deduplication keys of the last 90m")
 	b.screenshot("settings")
-	b.write("", kb.Enter) // This submission is rejected, because the "forget" checkbox is not ticked yet.
 	b.click("[name=forget]")
 	b.press("Save")
 	b.see("Deduplication window 2h")

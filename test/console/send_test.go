@@ -32,7 +32,7 @@ func startLossyProxy(t *testing.T, node *parts.Node) *lossyProxy {
 	t.Helper()
 	p, proxy := &lossyProxy{}, proxyTo(t, node)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		changes := r.Method != http.MethodGet && !strings.HasSuffix(r.URL.Path, "/preview")
+		changes := r.Method != http.MethodGet && !strings.HasSuffix(r.URL.Path, "/preview") && !strings.HasSuffix(r.URL.Path, "/losses")
 		switch {
 		case r.URL.Path == "/v1/features" && p.hideTickets.Load():
 			w.Header().Set("Content-Type", "application/json")

@@ -20,11 +20,11 @@ import (
 
 func TestTenantsAndReasons(t *testing.T) {
 	node, c, _ := startNode(t)
-	// The proxy loses the response to the twentieth job on the dead-letter queue.
+	// The proxy loses the response to the first job on the dead-letter queue.
 	var opened atomic.Int32
 	proxy := proxyTo(t, node)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method == http.MethodPut && strings.Contains(r.URL.Path, "/mail-dead/jobs/") && opened.Add(1) == 20 {
+		if r.Method == http.MethodPut && strings.Contains(r.URL.Path, "/mail-dead/jobs/") && opened.Add(1) == 1 {
 			w.WriteHeader(http.StatusBadGateway)
 			w = httptest.NewRecorder()
 		}
@@ -82,7 +82,7 @@ func failAll(t *testing.T, c *client.Client, queue string, n, tenants int, reaso
 	for i := range n {
 		messages = append(messages, client.Message{Payload: []byte(reasonOf(i)), Tenant: fmt.Sprint("customer-", i%tenants)})
 	}
-	for batch := range slices.Chunk(messages, 100) {
+	for batch := range slices.Chunk(messages, 1000) {
 		_, err := c.SendBatch(t.Context(), queue, batch)
 		must(t, err)
 		deliveries, err := c.ReceiveBatch(t.Context(), queue, len(batch), time.Minute)
@@ -96,8 +96,7 @@ func failAll(t *testing.T, c *client.Client, queue string, n, tenants int, reaso
 	}
 }
 
-// redriveByReason redrives more dead letters than one listing holds. Others lie between them, so it takes more jobs
-// than a queue remembers.
+// redriveByReason redrives more dead letters than one listing holds. Others lie between them.
 func redriveByReason(t *testing.T, b *browser, c *client.Client) {
 	fill(t, c, "mail-dead", 0)
 	_, err := c.CreateQueue(t.Context(), "mail", client.Settings{DeadLetterQueue: new("mail-dead")})
@@ -125,8 +124,7 @@ func redriveByReason(t *testing.T, b *browser, c *client.Client) {
 	b.click("dialog button.main")
 	b.see("status 502")
 	b.click("dialog button.main")
-	b.see("Redrove 1,056 of 1,056 messages.")
-	b.press("Close")
+	b.see("Redrove 1,056 messages with the reason")
 	b.see("No message has this reason.")
 	b.count("All", "44")
 	if q, err := c.QueueCounts(t.Context(), "mail"); err != nil || q.Stats.Total != 1056 {
@@ -134,8 +132,8 @@ func redriveByReason(t *testing.T, b *browser, c *client.Client) {
 	}
 }
 
-// discardByReason checks that a range of IDs spares the messages in it that have another tenant or state, even if
-// they fail while the dialog is open.
+// discardByReason checks that a job spares the messages that have another tenant or state, and those that
+// fail while the dialog is open.
 func discardByReason(t *testing.T, b *browser, c *client.Client) {
 	fill(t, c, "charges", 0)
 	reasonOf := func(i int) string { return []string{"declined", "timeout", "declined"}[i/2] }
@@ -150,9 +148,9 @@ func discardByReason(t *testing.T, b *browser, c *client.Client) {
 	b.screenshot("tenant-and-reason")
 	b.press("Discard all matches")
 	b.see("Discard all 4 failed messages of tenant customer-0")
-	must(t, c.Settle(t.Context(), client.Settle{Lease: late.Lease, Op: client.OpFail, Reason: "timeout"}))
+	must(t, c.Settle(t.Context(), client.Settle{Lease: late.Lease, Op: client.OpFail, Reason: "declined"}))
 	b.click("dialog button.main")
-	b.see("Discarded 4 of 4 messages.")
+	b.see("Discarded 4 failed messages of tenant customer-0 with the reason")
 	b.open("#/queues/charges", "in 9 failed messages")
-	b.shows(".reasons ol", `^5\s+timeout\s+4\s+declined$`)
+	b.shows(".reasons ol", `^5\s+declined\s+4\s+timeout$`)
 }

@@ -195,7 +195,7 @@ func TestATeamSeesEveryCauseAndFreesALease(t *testing.T) {
 	b.write("", "support"+kb.Enter)
 	b.see("Spool payments holds 3")
 	b.open("#/queues/invoices", "order-1000")
-	b.write("contains", "ORDER-1142"+kb.Enter)
+	b.write("text", "ORDER-1142"+kb.Enter)
 	b.see("the search found 1 of 200 messages, up to the end of the queue.")
 	b.shows("tbody", "order-1142")
 	b.screenshot("search")

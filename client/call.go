@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -246,6 +247,9 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
+// headerWaited keeps a send that an overloaded node has refused in its place in line.
+const headerWaited = "Spoolraft-Waited-Ms"
+
 // attempt sends the request once, to the current node or directly to the leader.
 func (c *Client) attempt(ctx context.Context, p *pace, k call) (*response, *Error) {
 	if strings.HasPrefix(k.path, faultsPath) {
@@ -255,6 +259,9 @@ func (c *Client) attempt(ctx context.Context, p *pace, k call) (*response, *Erro
 		if err := c.nameAttempt(ctx, p, &k); err != nil {
 			return nil, err
 		}
+	}
+	if p.attempts > 1 && k.send != nil {
+		k.header.Set(headerWaited, strconv.FormatInt(time.Since(p.start).Milliseconds(), 10))
 	}
 	node := c.node.Load()
 	current := c.nodes[int(node)%len(c.nodes)]

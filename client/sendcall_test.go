@@ -64,6 +64,23 @@ func wantStored(t *testing.T, c *client.Client, queue string, want int) {
 	}
 }
 
+func TestARetrySaysHowLongItsCallHasWaited(t *testing.T) {
+	var waited []string
+	c, _, queue := newMeddledClient(t, func(send int, r *http.Request) (*http.Response, error) {
+		waited = append(waited, r.Header.Get("Spoolraft-Waited-Ms"))
+		if send == 1 {
+			return loseResponse(r)
+		}
+		return http.DefaultTransport.RoundTrip(r)
+	})
+	if _, err := c.Send(t.Context(), queue, client.Message{}); err != nil {
+		t.Fatal(err)
+	}
+	if ms, _ := strconv.Atoi(waited[1]); waited[0] != "" || ms <= 0 {
+		t.Errorf("the attempts have waited for %q", waited)
+	}
+}
+
 func TestKeylessCallsAreStoredOnce(t *testing.T) {
 	c, m, queue := newMeddledClient(t, func(send int, r *http.Request) (*http.Response, error) {
 		if send%2 == 1 {

@@ -23,11 +23,13 @@ class Meddler(urllib3.PoolManager):
     def __init__(self, *steps: str, denials: int = 0) -> None:
         super().__init__()
         self.steps, self.denials, self.calls = list(steps), denials, []
+        self.waits: list[int] = []
 
     def urlopen(self, method: str, url: str, redirect: bool = True, **options: Any) -> urllib3.BaseHTTPResponse:
         headers, step = options["headers"], ""
         if "/send" in url:
             self.calls.append(headers.get(CALL, ""))
+            self.waits.append(int(headers.get("Spoolraft-Waited-Ms", 0)))
             step = self.steps.pop(0) if self.steps else ""
         if step == "forget":
             headers[CALL] = "ticket=1-0; id=unrecorded"
@@ -70,6 +72,12 @@ def test_a_call_is_stored_once(spool: Spool, count: int, steps: str, keyed: bool
     assert {type(result) for result in results} == {spoolraft.Sent if succeeds else spoolraft.OutcomeUnknown}
     assert not succeeds or {result.duplicate for result in results} == {keyed}
     assert (spool.stats()["total"], pool.steps) == (count, [])
+
+
+def test_a_retry_says_how_long_its_call_has_waited(spool: Spool) -> None:
+    pool = Meddler("lose")
+    spool.connect(pool=pool).send("q", "")
+    assert [wait > 0 for wait in pool.waits] == [False, True]
 
 
 def test_calls_reuse_a_session_and_stay_apart(spool: Spool) -> None:

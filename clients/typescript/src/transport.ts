@@ -123,11 +123,14 @@ export class Transport {
       if (outage) return outage;
       send.chooseName(this.#sessions.ticket);
     }
+    // A call that an overloaded node has refused keeps its place in line.
+    const waited = pace.attempts > 1 ? Math.round(now() - pace.start) : undefined;
+    const headers = { ...request.headers, "Spoolraft-Waited-Ms": waited };
     const named = send.name && {
-      headers: { ...request.headers, "Spoolraft-Call": send.header(positions) },
+      headers: { ...headers, "Spoolraft-Call": send.header(positions) },
       query: { ...request.query, repeatable: send.reliesOnName ? "true" : undefined },
     };
-    const result = await this.#attempt({ ...request, ...named }, pace);
+    const result = await this.#attempt({ ...request, headers, ...named }, pace);
     for (const { error } of failuresIn(result)) send.note(error);
     return result;
   }

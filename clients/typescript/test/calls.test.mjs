@@ -14,10 +14,12 @@ const CALL = "spoolraft-call";
 /** Returns a client whose proxy applies one step to each send, and lets the later ones pass. */
 async function meddled(t, spool, steps, denials = 0) {
   const calls = [];
+  const waits = [];
   let asked = 0;
   const respond = async ({ method, url, headers, body }, response) => {
     const isSend = method === "POST";
     const step = isSend ? steps[calls.push(headers[CALL]) - 1] : undefined;
+    if (isSend) waits.push(headers["spoolraft-waited-ms"] > 0);
     if (step === "413") return response.writeHead(413).end();
     if (step === "forget") headers[CALL] = "ticket=1-0; id=unrecorded";
     if (step === "strip") delete headers[CALL];
@@ -28,7 +30,7 @@ async function meddled(t, spool, steps, denials = 0) {
     return step === "lose" ? response.destroy() : response.writeHead(real.status, passed).end(bytes);
   };
   const { url } = await scripted(t, respond, { features: true });
-  return { client: spool.connect(url), calls };
+  return { client: spool.connect(url), calls, waits };
 }
 
 for (const [steps, keyed, error] of [
@@ -56,6 +58,12 @@ for (const [steps, keyed, error] of [
     assert.equal((await spool.stats()).total, 4);
   });
 }
+
+test("a retry says how long its call has waited", async (t) => {
+  const { client, waits } = await meddled(t, await withQueue(t), ["lose"]);
+  await client.send("q", "");
+  assert.deepEqual(waits, [false, true]);
+});
 
 test("calls reuse a session and stay apart", async (t) => {
   const { client, calls } = await meddled(t, await withQueue(t), []);

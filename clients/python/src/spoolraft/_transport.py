@@ -159,6 +159,10 @@ class Pace:
         self.shortcut = False  # the first attempt went to the leader, and is not part of a round
 
     @property
+    def waited_ms(self) -> int:
+        return int(1000 * (time.monotonic() - self._start))
+
+    @property
     def end(self) -> float:
         gone = caller_gone.get()
         return -math.inf if gone and gone.is_set() else self.cut_off()
@@ -339,6 +343,8 @@ class Transport:
             return self._attempt(request, pace)
         if send.needs_name:
             send.choose_name(self._ticket(pace))
+        if pace.attempts > 1:  # a call that an overloaded node has refused keeps its place in line
+            request = replace(request, headers={**request.headers, "Spoolraft-Waited-Ms": pace.waited_ms})
         if send.name:  # `idempotent` stays, so that a send without a key waits out a silence patiently
             query = {**request.query, "repeatable": "true"} if send.relies_on_name else request.query
             headers = {**request.headers, "Spoolraft-Call": send.header(positions)}

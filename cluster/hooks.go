@@ -81,10 +81,12 @@ func (n *Node) onApplied(b *fsm.Batch, a *replica.Applied) {
 
 // dedupHits returns how many of a command's messages were duplicates.
 func dedupHits(c *fsm.Command, r *fsm.Result) uint32 {
+	mayRepeat := c.Keyed || c.Call != nil
+	wasKnown := r.Code == fsm.CodeDuplicate || r.Code == fsm.CodeDedupClaimed
 	switch {
 	case c.Op == fsm.OpSendMany:
 		return r.Retries
-	case (c.Keyed || c.Call != nil) && (r.Code == fsm.CodeDuplicate || r.Code == fsm.CodeDedupClaimed):
+	case mayRepeat && wasKnown:
 		return 1
 	}
 	return 0

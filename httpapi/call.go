@@ -146,10 +146,13 @@ func parseCall(text string, messages int) (f callFields, err error) {
 	if f.id == "" || max(len(f.id), len(f.session)) > maxCallNameBytes {
 		return f, fmt.Errorf("it needs an id, and the id and the session may have %d bytes each", maxCallNameBytes)
 	}
-	if f.number, err = strconv.ParseUint(cmp.Or(number, "0"), 10, 64); err != nil || (number == "") != (f.session == "") {
+	f.number, err = strconv.ParseUint(cmp.Or(number, "0"), 10, 64)
+	hasOnlyOne := (number == "") != (f.session == "")
+	if err != nil || hasOnlyOne {
 		return f, fmt.Errorf("a session and a number from 0 to %d go together", uint64(math.MaxUint64))
 	}
-	if f.ticket, err = parseTicket(ticket); err != nil || items == "" {
+	f.ticket, err = parseTicket(ticket)
+	if err != nil || items == "" {
 		return f, err
 	}
 	f.items, err = parseItems(items, messages)

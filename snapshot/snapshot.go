@@ -274,13 +274,31 @@ type restore struct {
 	files   numbered
 }
 
+// firstFormatWith returns the format version that introduced a kind of record.
+func firstFormatWith(kind byte) int {
+	switch {
+	case kind == recordCall:
+		return 9
+	case kind == recordShared:
+		return 6
+	case kind >= recordKeyStores:
+		return 5
+	case kind == recordReceipt:
+		return 4
+	case kind == recordMark:
+		return 3
+	case kind >= recordChannel:
+		return 2
+	}
+	return 1
+}
+
 // records decodes a block of records. No record spans two blocks.
 func (r *restore) records(payload []byte, block blockPlace) error {
 	d := decoder{Reader: decode.From(payload), version: r.version, files: &r.files, block: block}
 	for len(d.Rest) > 0 {
 		kind := d.Byte()
-		if !follows(kind, r.last) || kind >= recordChannel && r.version < 2 || kind == recordMark && r.version < 3 || kind == recordReceipt && r.version < 4 ||
-			kind >= recordKeyStores && r.version < 5 || kind == recordShared && r.version < 6 || kind == recordCall && r.version < 9 {
+		if !follows(kind, r.last) || int(r.version) < firstFormatWith(kind) {
 			return fmt.Errorf("a record of kind %d, which does not belong here", kind)
 		}
 		r.last = kind

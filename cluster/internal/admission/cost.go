@@ -26,7 +26,8 @@ func (a *Controller) copiesCost(c *fsm.Command) (cost propose.Cost) {
 	if c.Route != nil {
 		copies -= len(c.Route.Excluded)
 	}
-	if copies <= 1 || c.Op == fsm.OpSend && mayRepeat(c) && !a.cfg.Replica.Grows(c) {
+	isRepeat := func() bool { return c.Op == fsm.OpSend && mayRepeat(c) && !a.cfg.Replica.Grows(c) }
+	if copies <= 1 || isRepeat() {
 		return cost
 	}
 	all, first := a.cfg.Capacity.Cost(c, copies), a.cfg.Capacity.Cost(c, 1)

@@ -156,9 +156,9 @@ export function uninformed(answer) {
 
 /** Reads the key's terms again, and returns whether they have changed. */
 export async function keyHasChanged() {
-  const summary = () => JSON.stringify(terms && [scopesOf(terms), terms.spools]), before = summary();
-  await meetKey();
-  return summary() !== before;
+  const summary = of => JSON.stringify([scopesOf(of), of.spools]), before = terms;
+  const now = await meetKey();
+  return before !== null && summary(now) !== summary(before); // Signing in learns them too, and has drawn the page.
 }
 
 /** Learns what the key may do, and returns that. */

@@ -117,7 +117,7 @@ func deadLetters(t *testing.T, b *browser, c *client.Client) {
 	b.screenshot("redrive")
 	b.click("dialog button.main")
 	b.see("Redrove 3 messages")
-	b.see("Skipped 1:")
+	b.see("Skipped 1 whose original queue is unknown")
 	if jobs, err := c.Jobs(t.Context(), "bills-dead"); err != nil || len(jobs) != 1 || !jobs[0].ToOrigin || jobs[0].PerSecond != 1 {
 		t.Errorf("the jobs are %+v (%v)", jobs, err)
 	}

@@ -42,7 +42,7 @@ func TestTimesPrioritiesAndRunNow(t *testing.T) {
 	b.screenshot("delayed-messages")
 	b.press("Run all now")
 	b.click("dialog button.main")
-	b.see("Skipped 1: the message was sent for later.")
+	b.see("Skipped 1 sent for later.")
 	if d := receive(); string(d.Payload) != "failing" || d.Retries != 1 {
 		t.Errorf("running all delivered %+v", d)
 	}

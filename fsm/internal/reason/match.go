@@ -12,7 +12,7 @@ const (
 	// A reason of cutBytes or more may have been cut. Reasons with one cause are then cut at different points, because their
 	// variables differ in length. Whatever follows the first stemBytes of such a reason's shape is therefore one variable.
 	cutBytes  = 253
-	stemBytes = 160
+	stemBytes = 144
 )
 
 // Matches reports whether the pattern is the whole reason, with a [Gap] in place of any of its variables.

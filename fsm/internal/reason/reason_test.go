@@ -10,7 +10,7 @@ import (
 
 // The answers are part of the log format, so none of them may change.
 func TestMatches(t *testing.T) {
-	long := strings.Repeat("word ", 32)
+	long := strings.Repeat("abc ", 36)
 	for _, c := range []struct {
 		pattern, reason string
 		want            bool
@@ -35,9 +35,9 @@ func TestMatches(t *testing.T) {
 		{"wait…", "wait…", true},
 		{"bad (at a.py:…)", "bad (at a.py:12)", false},
 		{"bad (at …:…)", "bad (at 10:12 h)", false},
-		{long + "…", long + strings.Repeat("x ", 47), true},
-		{long + "… (at a.py:1)", long + strings.Repeat("x", 84) + " (at a.py:1)", true},
-		{long + "…", long + strings.Repeat("x", 92), false},
+		{long + "…", long + strings.Repeat("x ", 55), true},
+		{long + "… (at a.py:1)", long + strings.Repeat("x", 100) + " (at a.py:1)", true},
+		{long + "…", long + strings.Repeat("x", 108), false},
 	} {
 		if got := Matches(c.pattern, c.reason); got != c.want {
 			t.Errorf("Matches(%q, %q) = %v", c.pattern, c.reason, got)

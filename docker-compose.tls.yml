@@ -22,6 +22,7 @@
 
 x-secure: &secure
   SPOOLRAFT_INSECURE_ANY_KEY: ""
+  SPOOLRAFT_TRUSTED_NETWORK: ""
   # For "docker compose exec n1 /spoolraft ...". Only the container itself reaches this address.
   SPOOLRAFT_HTTP: 127.0.0.1:8080
   SPOOLRAFT_KEYS: /secrets/keys

@@ -40,7 +40,9 @@ x-node: &node
 x-environment: &environment
   SPOOLRAFT_JOIN: n1:7946,n2:7946,n3:7946
   SPOOLRAFT_EXPECT: "3"
+  SPOOLRAFT_HTTP: ":8080" # The ports below are published only on 127.0.0.1.
   SPOOLRAFT_SQS: ":9324"
+  SPOOLRAFT_TRUSTED_NETWORK: "true" # The peer and gossip ports are not published.
   SPOOLRAFT_UPGRADE: "${SPOOLRAFT_UPGRADE:-auto}" # see docs/operations/upgrades.md
   SPOOLRAFT_FAULTS: "${SPOOLRAFT_FAULTS:-false}"
   SPOOLRAFT_INSECURE_ANY_KEY: "true" # for evaluation only

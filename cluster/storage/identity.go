@@ -201,6 +201,15 @@ func MadeLenient(dir string) bool {
 	return err == nil && UnsealJSON(path, data, id) == nil && !id.Strict
 }
 
+// MayStayPrivate reports whether a node on dir can keep to loopback, because no earlier start has listened elsewhere.
+// It is also true of a directory that cannot be read, on which no node starts.
+func MayStayPrivate(dir string) bool {
+	id, err := readIdentity(dir)
+	return err != nil || id.mayStayPrivate()
+}
+
+func (id *Identity) mayStayPrivate() bool { return id.Private || id.Started == 0 }
+
 // LoadIdentity reads the identity of dir, or creates one if the directory is empty.
 func LoadIdentity(dir, nodeID string) (*Identity, error) {
 	id, err := readIdentity(dir)

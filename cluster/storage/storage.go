@@ -164,7 +164,7 @@ func Open(cfg *Config, hooks Hooks, hlog hclog.Logger) (s *Directory, err error)
 	if err = s.openIdentity(cfg); err != nil {
 		return s, err
 	}
-	s.ID.Private = cfg.Private && (s.ID.Private || s.ID.Started == 0)
+	s.ID.Private = cfg.Private && s.ID.mayStayPrivate()
 	s.saved = s.ID
 	if err := s.ID.start(s.dir, time.Now()); errors.Is(err, pinned.ErrMoved) {
 		return s, err

@@ -2,12 +2,14 @@ package main
 
 import (
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/parts"
 )
 
 // An invalid configuration gives one clear line on standard error and exit code 2.
@@ -50,6 +52,7 @@ func TestBadConfiguration(t *testing.T) {
 		{"no way in", nil, append([]string{"--http="}, good...), "--http"},
 		{"odd log store", nil, append([]string{"--log-store", "sql"}, good...), `"sql"`},
 		{"odd http", nil, append([]string{"--http", "8080"}, good...), "--http"},
+		{"open ports", nil, append([]string{"--expect", "3"}, good...), "--trusted-network"},
 		{"odd peer port", nil, append([]string{"--peer", ":70000"}, good...), "--peer"},
 		{"odd join", nil, append([]string{"--join", "n2", "--expect", "3"}, good...), "--join"},
 		{"no expect", nil, append([]string{"--join", "n2:7946"}, good...), "--expect"},
@@ -93,6 +96,36 @@ func TestServePortInUse(t *testing.T) {
 		r := runCLI(t, nil, newMember(t, "n1").args("--insecure-any-key", "--log-level", "error", flag, l.Addr().String())...)
 		if r.code != 1 || strings.Count(r.stderr, "\n") != 1 || !strings.Contains(r.stderr, l.Addr().String()) || !strings.Contains(r.stderr, "in use") {
 			t.Errorf("%s in use: %+v", flag, r)
+		}
+	}
+}
+
+// A node that accepts any key refuses the requests of a web page whose name points at it.
+func TestAnyKeyRefusesPublicHostNames(t *testing.T) {
+	needsProcesses(t)
+	t.Parallel()
+	m, sqs := newMember(t, "n1"), parts.FreeAddress(t)
+	newAddresses(t, []*member{m})
+	m.start("--sqs", sqs)
+	m.awaitReady()
+	for _, url := range []string{"http://" + m.http + "/v1/spools/default/queues", "http://" + sqs + "/?Action=ListQueues"} {
+		for host, want := range map[string]int{"n1:8080": http.StatusOK, "page.example.com": http.StatusForbidden} {
+			req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			req.Host = host
+			if !strings.Contains(url, sqs) {
+				req.Header.Set("Authorization", "Bearer any")
+			}
+			res, err := client.Do(req)
+			if err != nil {
+				t.Fatal(err)
+			}
+			res.Body.Close()
+			if res.StatusCode != want {
+				t.Errorf("%s as %s: %d, want %d", url, host, res.StatusCode, want)
+			}
 		}
 	}
 }

@@ -132,6 +132,7 @@ func (s *site) start(h *host) {
 		"--http", fmt.Sprint(":", apiPort), "--peer", fmt.Sprint(":", peerPort), "--gossip", fmt.Sprint(":", gossipPort),
 		"--expect", "3", "--join", strings.Join(join, ","))
 	cmd.Args = append(cmd.Args, s.flags...)
+	cmd.Env = append(cmd.Env, "SPOOLRAFT_TRUSTED_NETWORK=true") // The latest release would reject the flag.
 	cmd.Env = append(cmd.Env, "SPOOLRAFT_TEST_SNAPSHOT_BYTES=2000000", "SPOOLRAFT_TEST_SEGMENT_BYTES=1000000")
 	cmd.Stdout, cmd.Stderr = s.t.Output(), s.t.Output()
 	h.process = parts.Launch(s.t, cmd)

@@ -125,15 +125,17 @@ func explainStart(c *cobra.Command, o client.Cluster, name string) error {
 	}
 	if len(join) == 1 && strings.HasPrefix(join[0], "127.") {
 		fmt.Fprintf(c.ErrOrStderr(), `%s accepts peers only from its own machine. To add a node on another machine, first restart
-it with --advertise set to an address that the other nodes can reach.
+it with --advertise set to an address that the other nodes can reach, and with either
+--peer-tls and --gossip-keys or --trusted-network.
 
 `, o.SeenBy)
 	}
 	// The value for --expect includes the new node and is therefore at least 2. The new node then cannot
 	// bootstrap a cluster alone if it finds no peers.
 	expect := max(o.Voters, len(join)+1)
-	fmt.Fprintf(c.ErrOrStderr(), `Start %s on its machine, unless it is running already. It needs an empty or reset directory,
-and --tls, --peer-tls and --gossip-keys if the other nodes use them:
+	fmt.Fprintf(c.ErrOrStderr(), `Start %s on its machine, unless it is running already. It needs an empty or reset directory.
+If cluster prepare has written its files, install_node starts it. Otherwise give it the
+other nodes' --tls, --peer-tls, --gossip-keys or --trusted-network, and these flags:
 
   spoolraft serve --node-id %s --data DIRECTORY --keys FILE --join %s --expect %d
 

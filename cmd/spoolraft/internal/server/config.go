@@ -83,6 +83,8 @@ const (
 	envPrefix   = "SPOOLRAFT_"
 	flagConfig  = "config"
 	flagUpgrade = "upgrade"
+
+	flagTrustedNetwork = "trusted-network"
 )
 
 // AddFlags adds the flags of the serve command. Each flag can also be set by an environment variable and,
@@ -90,7 +92,7 @@ const (
 func (c *Config) AddFlags(f *pflag.FlagSet) {
 	f.StringVar(&c.NodeID, "node-id", "", "permanent name of this node, unique in the cluster (required)")
 	f.StringVar(&c.Data, "data", "", "data `directory` for the Raft log and snapshots (required)")
-	f.StringVar(&c.HTTP, "http", DefaultHTTP, "listen `address` of the HTTP API")
+	f.StringVar(&c.HTTP, "http", DefaultHTTP, "listen `address` of the HTTP API; with --insecure-any-key, the default is on 127.0.0.1")
 	f.StringVar(&c.Peer, "peer", DefaultPeer, "listen `address` for Raft and forwarded requests; a new single node binds to 127.0.0.1 unless --peer, --gossip or --advertise is set")
 	f.StringVar(&c.Gossip, "gossip", DefaultGossip, "listen `address` for gossip, TCP and UDP; a new single node binds to 127.0.0.1 unless --peer, --gossip or --advertise is set")
 	f.StringVar(&c.Advertise, "advertise", "", "host[:port] at which the other nodes reach --peer (default: a private address of this machine, or else the one that routes to --join)")

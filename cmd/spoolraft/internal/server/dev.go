@@ -237,9 +237,6 @@ func (c devConfig) start(ctx context.Context, listeners []apiListeners, data str
 	limit := budget.Find(0)
 	hub, memory := discovery.NewHub(), budget.Start(limit)
 	sqs := c.sqs.api()
-	if sqs != nil {
-		sqs.LocalHost = isLocalName
-	}
 	var nodes []*node
 	for i, l := range listeners {
 		id := devNodeID(i)

@@ -7,7 +7,7 @@ import (
 )
 
 // localHosts rejects requests whose Host is neither an IP address nor a local name. This
-// prevents DNS rebinding: development nodes accept any key, so a website could otherwise point
+// prevents DNS rebinding: if a node accepts any key, a website could otherwise point
 // its own name at this machine and send requests through a visitor's browser.
 func localHosts(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -17,7 +17,7 @@ func localHosts(next http.Handler) http.Handler {
 		}
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(http.StatusForbidden)
-		_, _ = w.Write([]byte(`{"message":"This development server rejects public host names to prevent DNS rebinding, so nothing was changed. ` +
+		_, _ = w.Write([]byte(`{"message":"This server accepts any API key, so it rejects public host names to prevent DNS rebinding. Nothing was changed. ` +
 			`Use its IP address or localhost, or run spoolraft serve with API keys."}` + "\n"))
 	})
 }

@@ -124,7 +124,7 @@ func startNode(ctx context.Context, all nodeConfig, at ...apiListener) (*node, e
 		front, sqs = all.injector.Wrap(front, ports...), all.injector.WrapSQS(sqs, ports...)
 	}
 	front = console.In(front)
-	if all.dev {
+	if api.AnyKey {
 		front = localHosts(front)
 	}
 	for _, d := range at {

@@ -1,18 +1,32 @@
 package server
 
-import "fmt"
+import (
+	"strings"
 
-// openPorts returns a warning for each peer or gossip port that other machines can reach
-// without authentication.
-func (c *Config) openPorts(peer, gossip string) (dangers []string) {
-	if c.PeerTLS == "" && !thisMachine.onLoopback(peer) {
-		dangers = append(dangers, fmt.Sprintf("anyone who can reach the peer port (%s) can read all messages and join the cluster: "+
-			"enable mTLS with --peer-tls, or restrict the port to the cluster's nodes", peer))
+	"github.com/spoolraft/spoolraft/cluster/storage"
+)
+
+// checkPorts returns an error if strangers could reach the peer or the gossip port without the operator's consent.
+// gossip is the result of [Config.gossipAddress].
+func (c *Config) checkPorts(gossip string) error {
+	staysOnLoopback := storage.IsIsolated(c.Data) || c.private && storage.MayStayPrivate(c.Data)
+	if c.TrustedNetwork || staysOnLoopback {
+		return nil
+	}
+	var ports, flags []string
+	if c.PeerTLS == "" && !thisMachine.onLoopback(c.Peer) {
+		ports = append(ports, "the peer port ("+c.Peer+") could join the cluster and read all messages")
+		flags = append(flags, "--peer-tls")
 	}
 	gossipIsOpen := hasName(gossip) || !thisMachine.onLoopback(gossip) // With a name, it listens on all interfaces.
 	if c.GossipKeys == "" && gossipIsOpen {
-		dangers = append(dangers, fmt.Sprintf("anyone who can reach the gossip port (%s) can shut down this node and prevent others from joining: "+
-			"encrypt gossip with --gossip-keys, or restrict the port to the cluster's nodes", gossip))
+		ports = append(ports, "the gossip port ("+gossip+") could shut this node down")
+		flags = append(flags, "--gossip-keys")
 	}
-	return dangers
+	if len(ports) == 0 {
+		return nil
+	}
+	return configErrorf("anyone who reaches %s. Either set %s on all nodes (spoolraft cluster prepare writes the files), "+
+		"or set --%s (%s=true) if only the cluster's nodes can reach this one",
+		strings.Join(ports, ", and anyone who reaches "), strings.Join(flags, " and "), flagTrustedNetwork, EnvName(flagTrustedNetwork))
 }

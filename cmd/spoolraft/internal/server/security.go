@@ -23,6 +23,7 @@ import (
 type Security struct {
 	Keys           string
 	InsecureAnyKey bool
+	TrustedNetwork bool
 	HTTPS          string
 	TLS            string
 	PeerTLS        string
@@ -42,7 +43,8 @@ const (
 
 func (c *Security) addFlags(f *pflag.FlagSet) {
 	f.StringVar(&c.Keys, "keys", "", "`file` of API keys; create keys with spoolraft key create")
-	f.BoolVar(&c.InsecureAnyKey, "insecure-any-key", false, "accept any API key; for local development only")
+	f.BoolVar(&c.InsecureAnyKey, "insecure-any-key", false, "accept any API key, listen on 127.0.0.1 by default, and reject public host names; for local development only")
+	f.BoolVar(&c.TrustedNetwork, flagTrustedNetwork, false, "let --peer and --gossip listen beyond loopback without --peer-tls and --gossip-keys; whoever reaches them can join the cluster and read all messages")
 	f.StringVar(&c.TLS, "tls", "", "enable TLS for the API with this `directory`, which holds tls.crt and tls.key")
 	f.StringVar(&c.HTTPS, "https", "", "listen `address` of the HTTPS API (default "+DefaultHTTPS+" with --tls, which disables --http unless that is also set)")
 	f.StringVar(&c.PeerTLS, "peer-tls", "", "enable mTLS between nodes with this `directory`, which holds tls.crt (issued for the node ID), tls.key and ca.crt")
@@ -54,7 +56,8 @@ func (c *Security) addFlags(f *pflag.FlagSet) {
 }
 
 // checkSecurity validates the security settings. If TLS is on, it also gives c.HTTPS its default, and
-// turns plain HTTP off unless httpGiven says that --http was set explicitly.
+// turns plain HTTP off unless httpGiven says that --http was set explicitly. If the node accepts any key,
+// the default addresses are on loopback.
 func (c *Config) checkSecurity(httpGiven bool) error {
 	switch {
 	case c.Keys == "" && !c.InsecureAnyKey:
@@ -70,11 +73,18 @@ func (c *Config) checkSecurity(httpGiven bool) error {
 	case c.MaxConnections < 0:
 		return configErrorf("--max-connections %d must be 0 or more", c.MaxConnections)
 	}
+	defaultHost := ""
+	if c.InsecureAnyKey {
+		defaultHost = "127.0.0.1"
+	}
+	if !httpGiven {
+		c.HTTP = defaultHost + DefaultHTTP
+	}
 	if c.TLS == "" {
 		return nil
 	}
 	if c.HTTPS == "" {
-		c.HTTPS = DefaultHTTPS
+		c.HTTPS = defaultHost + DefaultHTTPS
 	}
 	if !httpGiven {
 		c.HTTP = ""

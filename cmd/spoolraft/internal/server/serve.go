@@ -35,6 +35,9 @@ Each setting can be a flag (--node-id), an environment variable (SPOOLRAFT_NODE_
 key in the --config file (node-id: n1), in that order of precedence. Logs are written to
 standard error as JSON.
 
+A node whose --peer or --gossip is not on loopback starts only with --peer-tls and
+--gossip-keys, or with --trusted-network. spoolraft cluster prepare writes such settings.
+
 SIGTERM and SIGINT start a graceful shutdown: the node transfers leadership, stops
 accepting requests, ends long polls, finishes running channel deliveries and closes its
 log. A second signal exits immediately, which also loses no acknowledged data. Key and
@@ -48,6 +51,7 @@ to serve receives and acknowledgements. GOGC defaults to 75.
 If OTEL_EXPORTER_OTLP_ENDPOINT is set to a URL, traces are exported over OTLP/HTTP.
 OTEL_TRACES_SAMPLER configures sampling.`,
 		Example: `  spoolraft serve --node-id n1 --data /var/lib/spoolraft --keys /etc/spoolraft/keys \
+    --peer-tls /etc/spoolraft --gossip-keys /etc/spoolraft/gossip.keys \
     --join n1.internal:7946,n2.internal:7946,n3.internal:7946 --expect 3
   spoolraft serve --config /etc/spoolraft/config.yaml`,
 		Args: cobra.NoArgs,
@@ -82,6 +86,10 @@ func serve(ctx context.Context, config Config, stderr io.Writer) error {
 		Version:         cli.Version,
 	}
 	logger := slog.New(slog.NewJSONHandler(stderr, &slog.HandlerOptions{Level: config.LogLevel})).With("node", config.NodeID)
+	gossipListen, unresolved := config.gossipAddress(thisMachine)
+	if err := config.checkPorts(gossipListen); err != nil {
+		return err
+	}
 	queues, err := readQueues(config.Queues, hasData(config.Data), logger)
 	if err != nil {
 		return err
@@ -131,8 +139,7 @@ func serve(ctx context.Context, config Config, stderr io.Writer) error {
 	}
 	logger.Info("memory budget set", "limit", limit.Size, "from", limit.From)
 	member := config.cluster(secrets, logger)
-	var unresolved error
-	member.Gossip.Listen, unresolved = config.gossipAddress(thisMachine)
+	member.Gossip.Listen = gossipListen
 	files := newFileStatus(config.NodeID, secrets)
 	member.Memory, member.Note = budget.Start(limit), files.note
 	n, err := startNode(ctx, nodeConfig{cluster: member, api: api, injector: injector, queues: queues, egress: config.Egress, further: files.collectors()}, apiListeners...)
@@ -149,9 +156,6 @@ func serve(ctx context.Context, config Config, stderr io.Writer) error {
 	if hasName(gossip) { // A private or isolated node has replaced the name.
 		logger.Warn("gossip listens on all interfaces, and not only on the host in --gossip: to listen on one address, give --gossip the IP address at which the other nodes reach this one",
 			"gossip", gossip, "reason", unresolved)
-	}
-	for _, danger := range config.openPorts(peer, gossip) {
-		logger.Warn(danger)
 	}
 	failed := n.wait(ctx)
 	if failed == nil {

@@ -50,7 +50,7 @@ func (c *SQS) api() *httpapi.SQSConfig {
 	if c.Listen == "" {
 		return nil
 	}
-	return &httpapi.SQSConfig{URL: strings.TrimSuffix(c.URL, "/"), Account: c.Account, NoRetryDedup: !c.RetryDedup}
+	return &httpapi.SQSConfig{URL: strings.TrimSuffix(c.URL, "/"), Account: c.Account, NoRetryDedup: !c.RetryDedup, LocalHost: isLocalName}
 }
 
 // sqsWelcome returns the SQS part of the dev command's startup message.

@@ -58,7 +58,7 @@ func newOperator(t *testing.T) *operator {
 		}
 		o.sh(`kubectl delete namespace $NAMESPACE --wait=false`)
 	})
-	o.sh(`spoolraft cluster prepare prod spoolraft-0 spoolraft-1 spoolraft-2 --separate-keys --host spoolraft
+	o.sh(`spoolraft cluster prepare prod spoolraft-0 spoolraft-1 spoolraft-2 --host spoolraft
 		$REPO/deploy/kubernetes-secrets.sh prod
 		printf '%s\n' "image: $IMAGE" 'bootstrap: manual' 'clientTLSSecret: spoolraft-api' 'queues: {orders: {dedupWindowSeconds: 7200}}' \
 			'resources: {requests: {cpu: 200m, memory: 100Mi}}' > values.yaml`)

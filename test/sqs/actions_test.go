@@ -116,7 +116,7 @@ func TestANewQueueHasTheDefaultsOfSQS(t *testing.T) {
 			extra = append(extra, "ContentBasedDeduplication", "false", "DeduplicationScope", "queue", "FifoThroughputLimit", "perQueue")
 		}
 		equal(t, "attributes", got, pairs(append(extra, "VisibilityTimeout", "30", "DelaySeconds", "0", "MaximumMessageSize", "1048576",
-			"MessageRetentionPeriod", "345600", "ReceiveMessageWaitTimeSeconds", "0", "SqsManagedSseEnabled", "true",
+			"MessageRetentionPeriod", "345600", "ReceiveMessageWaitTimeSeconds", "0", "SqsManagedSseEnabled", "false",
 			"QueueArn", "arn:aws:sqs:us-east-1:000000000000:"+name, "ApproximateNumberOfMessages", "0",
 			"ApproximateNumberOfMessagesNotVisible", "0", "ApproximateNumberOfMessagesDelayed", "0")...))
 		equal(t, "tags", q.tags(), pairs("a", "1"))

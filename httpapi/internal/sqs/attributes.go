@@ -66,7 +66,7 @@ var settings = map[string]setting{
 	"Policy":         {syntax: policySyntax},
 	attrKMSKey:       {syntax: anyText},
 	attrKMSReuse:     {syntax: between(60, 86_400)},
-	attrManagedSSE:   {syntax: boolean, fallback: "true"},
+	attrManagedSSE:   {syntax: boolean, fallback: "false"},
 	attrFIFO:         {syntax: boolean, fallback: "true", fifoOnly: true},
 	attrContentDedup: {syntax: boolean, fallback: "false", fifoOnly: true},
 	attrDedupScope:   {syntax: oneOf("queue", "messageGroup"), fallback: "queue", fifoOnly: true},

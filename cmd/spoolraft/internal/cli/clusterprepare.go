@@ -34,19 +34,18 @@ name of its machine, and defaults to NAME. The command contacts no server.
 DIR also gets the cluster's CA and an admin key, so keep it private. To use your own CA, put
 ca.crt and ca.key there first. The command saves a context for the cluster.
 
-For production, give --bootstrap manual and --separate-keys. DIR keeps both choices. Without
---bootstrap, the nodes create a cluster by themselves, until a renewal that adds no host
-changes their mode to manual.
+The nodes create no cluster by themselves, even after they have all lost their disks. Run
+spoolraft cluster bootstrap on one of them, once. They serve clients with a TLS key that
+cannot join the cluster.
 
 With --compose, each node also gets a directory in DIR/compose. Copy that one to its machine,
-and run docker compose up -d in it. HOST must be an IP address of the machine. A new cluster
-then gets both choices for production by default. Later runs keep the --compose options, and
-rewrite these directories from DIR/nodes. See docs/operations/compose.md.
+and run docker compose up -d in it. HOST must be an IP address of the machine.
+Later runs keep the --compose options, and rewrite these directories from DIR/nodes. See docs/operations/compose.md.
 
 Run the command again to add or remove a node, or to issue new certificates, which are valid
 for a year. It updates the addresses in every node's files, so install them all again.
 It never replaces a certificate that it did not issue. See docs/operations/own-certificates.md.`,
-		Example: `  spoolraft cluster prepare prod n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3 --bootstrap manual --separate-keys
+		Example: `  spoolraft cluster prepare prod n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3
   spoolraft cluster prepare prod n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3 --compose spoolraft:0.11.0
   spoolraft cluster prepare prod n4=10.0.0.4
   spoolraft cluster prepare prod --renew --host queue.internal`,
@@ -54,8 +53,8 @@ It never replaces a certificate that it did not issue. See docs/operations/own-c
 	}
 	f := c.Flags()
 	f.StringSliceVar(&request.Add.Hosts, "host", nil, "further host names and IP addresses for every certificate, such as a load balancer's, separated by commas")
-	f.StringVar(&request.Bootstrap, "bootstrap", "", "`mode` in which nodes without data create a cluster: auto, by themselves, or manual, only with cluster bootstrap")
-	f.BoolVar(&request.SeparateKeys, "separate-keys", false, "serve clients with a TLS key that cannot join the cluster, in each node's subdirectory api")
+	f.StringVar(&request.Bootstrap, "bootstrap", "", "`mode` in which nodes without data create a cluster: auto, by themselves, or manual, only with cluster bootstrap (default: the mode that DIR has, or else manual)")
+	f.BoolVar(&request.SeparateKeys, "separate-keys", false, "give the nodes of an older DIR a TLS key for clients that cannot join the cluster, as new ones have")
 	f.BoolVar(&request.Renew, "renew", false, "issue new certificates for the existing nodes")
 	f.BoolVar(&request.NewKeys, "new-keys", false, "like --renew, but replace the certificates' private keys too")
 	f.StringVar(&request.NewCA, "new-ca", "", "take one `step` in changing the CA: add, then use, then finish; install the files on every node after each")
@@ -131,14 +130,11 @@ func notePrepared(w io.Writer, request prepare.Request, result prepare.Result) {
 	if len(result.Outside) > 0 && len(result.Added) > 0 {
 		term.Notef(w, "the new nodes have certificates from the cluster's CA; give them your own before you install them")
 	}
-	if result.Bootstrap == "" && !result.IsForChart() {
-		term.Notef(w, "these nodes create an empty cluster if they all lose their disks; --bootstrap manual prevents that")
-	}
 	if request.Bootstrap != "" && len(result.Previous) > 0 {
-		term.Notef(w, "an installed node keeps its bootstrap mode until its own config.yaml has the new one and it restarts")
+		term.Notef(w, "an installed node keeps its bootstrap mode until it restarts with the new files")
 	}
 	if !result.SeparateKeys {
-		term.Notef(w, "these nodes serve clients with a TLS key that can join the cluster; --separate-keys prevents that")
+		term.Notef(w, "these nodes serve clients with a TLS key that can join the cluster; --renew --separate-keys prevents that")
 	}
 	if result.LeavesData {
 		term.Notef(w, "these Compose files keep the data in a new place, where a node starts empty; if the cluster already runs, install one node at a time, and run spoolraft cluster add NAME after each")

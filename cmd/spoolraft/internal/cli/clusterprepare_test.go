@@ -3,6 +3,7 @@ package cli
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"io/fs"
 	"maps"
 	"net/http/httptest"
@@ -126,7 +127,6 @@ func TestPrepareRejectsMistakes(t *testing.T) {
 	prepares(t, "prod n1 n2", exit.Done, "")
 	prepares(t, "prod n1=10.0.0.9", exit.Usage, "already has the address")
 	prepares(t, "prod --host queue", exit.Usage, "--renew")
-	prepares(t, "prod --separate-keys", exit.Usage, "--renew")
 	prepares(t, "prod --bootstrap later", exit.Usage, "auto or manual")
 	prepares(t, "prod --remove n3", exit.Usage, "no node")
 	prepares(t, "prod --remove n1,n2 n3", exit.Usage, "last node")
@@ -271,24 +271,34 @@ func TestPrepareUpdatesOnlyItsOwnSettings(t *testing.T) {
 	}
 }
 
-func TestPrepareAddsSafeguardsOnRequestAndKeepsThem(t *testing.T) {
+// withoutSafeguards turns the node n1 into one that 0.10.0 has prepared without flags.
+func withoutSafeguards(t *testing.T) {
+	t.Helper()
+	const node = "prod/nodes/n1/"
+	config := strings.NewReplacer("bootstrap: manual\n", "", "tls: api", "tls: .").Replace(allFiles(t)[node+"config.yaml"])
+	if err := errors.Join(os.Rename(node+"api", node+".api"), os.WriteFile(node+"config.yaml", []byte(config), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestPreparedNodesHaveSafeguards(t *testing.T) {
 	settings := regexp.MustCompile(`(?m)^(bootstrap|tls): .*`)
 	for runs, want := range map[string]string{
-		"n1; n1; n2; --renew --host queue":          "tls: .",
-		"n1 --renew":                                "tls: .",
-		"n1; --renew; n2":                           "bootstrap: manual, tls: .",
-		"n1; --bootstrap manual":                    "bootstrap: manual, tls: .",
-		"n1 --bootstrap auto; n2; --renew":          "bootstrap: auto, tls: .",
-		"n1 --bootstrap manual; --bootstrap auto":   "bootstrap: auto, tls: .",
-		"n1 --bootstrap manual --separate-keys; n2": "bootstrap: manual, tls: api",
-		"n1; --renew --separate-keys":               "bootstrap: manual, tls: api",
-		"queue-0 queue-1 --host queue":              "tls: api",
-		"queue-0 queue-1 --host queue.shop.svc":     "tls: api",
-		"queue-0 queue-1 --host queue.internal":     "tls: .",
+		"n1":                               "bootstrap: manual, tls: api",
+		"n1; n1; n2; --renew --host queue": "bootstrap: manual, tls: api",
+		"n1 --bootstrap auto; n2; --renew": "bootstrap: auto, tls: api",
+		"n1; --bootstrap auto":             "bootstrap: auto, tls: api",
+		"n1; old; n1":                      "bootstrap: manual, tls: .",
+		"n1; old; --renew; n2":             "bootstrap: manual, tls: .",
+		"n1; old; --renew --separate-keys": "bootstrap: manual, tls: api",
 	} {
 		t.Run(runs, func(t *testing.T) {
 			inEmptyHome(t)
 			for line := range strings.SplitSeq(runs, ";") {
+				if line == " old" {
+					withoutSafeguards(t)
+					continue
+				}
 				prepares(t, "prod "+line, exit.Done, "")
 			}
 			for path, text := range allFiles(t) {
@@ -311,7 +321,10 @@ func TestPrepareAlwaysIssuesAKeyForLoadBalancers(t *testing.T) {
 	inEmptyHome(t)
 	const node = "prod/nodes/n1/"
 	var key string
-	for _, line := range []string{"n1", "--new-ca add", "--new-ca use", "--new-ca finish"} {
+	prepares(t, "prod n1", exit.Done, "")
+	withoutSafeguards(t)
+	prepares(t, "prod --separate-keys", exit.Usage, "--renew")
+	for _, line := range []string{"--renew", "--new-ca add", "--new-ca use", "--new-ca finish"} {
 		prepares(t, "prod "+line, exit.Done, "")
 		files := allFiles(t)
 		if key = files[node+".api/tls.key"]; key == "" || key == files[node+"tls.key"] || files[node+".api/ca.crt"] != files["prod/ca.crt"] {

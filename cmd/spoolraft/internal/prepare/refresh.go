@@ -46,7 +46,7 @@ func (r Request) refreshConfig(text, dir string, n Node, result Result) string {
 	if r.Bootstrap != "" {
 		text = bootstrapSetting.ReplaceAllString(text, bootstrap)
 	}
-	if result.Bootstrap != "" && !bootstrapSetting.MatchString(text) {
+	if !bootstrapSetting.MatchString(text) {
 		expect += "\n" + bootstrap
 	}
 	if exists(filepath.Join(dir, apiDir)) {

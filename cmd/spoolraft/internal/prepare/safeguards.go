@@ -18,22 +18,17 @@ const (
 // bootstrapSetting matches that setting in config.yaml, and captures its value.
 var bootstrapSetting = regexp.MustCompile(`(?m)^bootstrap *: *["']?(\w*)["']?`)
 
-// Safeguards are the protections that change how a cluster is installed. They cannot be defaults, because
-// existing scripts do not run "cluster bootstrap", copy no subdirectory, and renew only tls.crt. A directory
-// that has a safeguard keeps it, and passes it on to new nodes.
+// Safeguards are the protections that change how a cluster is installed. A new directory gets both. An older one
+// gets separate keys only on request, because its owner's scripts may renew only tls.crt.
 type Safeguards struct {
-	Bootstrap    string // the nodes' bootstrap mode, or "" if none was chosen
+	Bootstrap    string // the nodes' bootstrap mode; in a request, "" keeps the current one
 	SeparateKeys bool   // whether clients get their own TLS key, in the subdirectory api
 }
 
 // safeguards returns the safeguards of the directory once the request has changed its layout.
 func (r Request) safeguards(before, after Layout) Safeguards {
 	s := r.Safeguards
-	s.SeparateKeys = s.SeparateKeys || after.IsForChart()
-	if r.Compose.IsUsed() && len(before.Nodes) == 0 { // No script predates the Compose files.
-		s.SeparateKeys = true
-		s.Bootstrap = cmp.Or(s.Bootstrap, manualBootstrap)
-	}
+	s.SeparateKeys = s.SeparateKeys || len(before.Nodes) == 0 || after.IsForChart()
 	var modes []string
 	for _, n := range before.Nodes {
 		s.SeparateKeys = s.SeparateKeys || exists(filepath.Join(r.dirOf(n), apiDir))
@@ -42,15 +37,11 @@ func (r Request) safeguards(before, after Layout) Safeguards {
 			modes = append(modes, string(found[1]))
 		}
 	}
-	// A renewal shows that the cluster exists, unless it adds a host, which may precede the installation.
-	clusterExists := r.Renew && len(before.Nodes) > 0 && len(after.Hosts) == len(before.Hosts)
-	switch {
-	case s.Bootstrap != "":
-	case slices.Contains(modes, manualBootstrap), len(modes) == 0 && clusterExists:
-		s.Bootstrap = manualBootstrap
-	case len(modes) > 0:
-		s.Bootstrap = autoBootstrap
+	choseAuto := len(modes) > 0 && !slices.Contains(modes, manualBootstrap)
+	if choseAuto {
+		s.Bootstrap = cmp.Or(s.Bootstrap, autoBootstrap)
 	}
+	s.Bootstrap = cmp.Or(s.Bootstrap, manualBootstrap)
 	return s
 }
 

@@ -34,6 +34,10 @@ name of its machine, and defaults to NAME. The command contacts no server.
 DIR also gets the cluster's CA and an admin key, so keep it private. To use your own CA, put
 ca.crt and ca.key there first. The command saves a context for the cluster.
 
+Put the cluster's settings in DIR/settings.yaml. Every run checks them as serve does, and
+copies them into each node's config.yaml. A setting that all those files share moves to
+settings.yaml. A new node also gets every further file that all other nodes have.
+
 The nodes create no cluster by themselves, even after they have all lost their disks. Run
 spoolraft cluster bootstrap on one of them, once. They serve clients with a TLS key that
 cannot join the cluster.
@@ -61,9 +65,9 @@ It never replaces a certificate that it did not issue. See docs/operations/own-c
 	f.StringSliceVar(&request.Remove, "remove", nil, "delete the files of these `nodes`, after cluster remove")
 	f.StringVar(&request.Compose.Image, "compose", "", "also write a Compose file for each node, which runs this `image`")
 	f.TextVar(&request.Compose.Memory, "compose-memory", budget.Size(0), "memory limit of a node's container, as a `size` such as 4GiB (default: "+prepare.DefaultComposeMemory.String()+")")
-	f.StringVar(&request.Compose.Data, "compose-data", "", "keep a node's data in the subdirectory NAME of this `directory` on its machine, which the user 65532 must own (default: a Docker volume)")
-	f.StringVar(&request.Compose.Backups, "compose-backups", "", "back up every six hours into the subdirectory NAME of this `directory` on each machine, which the user 65532 must own (default: no backups)")
-	f.StringVar(&context, "context", "", "name of the context to save (default: the name of DIR)")
+	f.StringVar(&request.Compose.Data, "compose-data", "", "keep a node's data in the subdirectory NAME of this `directory` on its machine, which the user 65532 must own (default, or none: a Docker volume)")
+	f.StringVar(&request.Compose.Backups, "compose-backups", "", "back up every six hours into the subdirectory NAME of this `directory` on each machine, which the user 65532 must own (default, or none: no backups)")
+	f.StringVar(&context, "context", "", "name of the context to save (default: that of the last run, or else the name of DIR)")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if request.Dir = args[0]; strings.Contains(request.Dir, "=") {
 			return exit.Usagef("the first argument must be a directory, but %s looks like a node", request.Dir)
@@ -75,7 +79,7 @@ It never replaces a certificate that it did not issue. See docs/operations/own-c
 		if err != nil {
 			return exit.Failure{Err: err}
 		}
-		return prepareCluster(c, request, cmp.Or(context, filepath.Base(dir)))
+		return prepareCluster(c, request, cmp.Or(context, prepare.ContextName(request.Dir), filepath.Base(dir)))
 	}
 	return c
 }
@@ -112,7 +116,7 @@ func prepareCluster(c *cobra.Command, request prepare.Request, context string) e
 	}
 	saved.Key = cmp.Or(saved.Key, prepare.AdminKey(request.Dir))
 	all.Contexts[context] = saved
-	if err := all.write(); err != nil {
+	if err := errors.Join(all.write(), prepare.SaveContextName(request.Dir, context)); err != nil {
 		return exit.Partly(err, "the nodes were prepared, but the context was not saved")
 	}
 	_, err = fmt.Fprintf(c.OutOrStdout(), "%sSaved the context %s. To use it, run: spoolraft context use %[2]s\n", describePrepared(request, result), context)
@@ -132,6 +136,9 @@ func notePrepared(w io.Writer, request prepare.Request, result prepare.Result) {
 	}
 	if request.Bootstrap != "" && len(result.Previous) > 0 {
 		term.Notef(w, "an installed node keeps its bootstrap mode until it restarts with the new files")
+	}
+	if len(result.Unshared) > 0 && len(result.Added) > 0 {
+		term.Notef(w, "the new nodes lack these settings and files, which differ between the other nodes: %s", strings.Join(result.Unshared, ", "))
 	}
 	if !result.SeparateKeys {
 		term.Notef(w, "these nodes serve clients with a TLS key that can join the cluster; --renew --separate-keys prevents that")

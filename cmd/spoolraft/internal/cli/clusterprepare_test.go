@@ -257,15 +257,16 @@ func TestNodesAcceptEachOtherWhileTheCAChanges(t *testing.T) {
 func TestPrepareUpdatesOnlyItsOwnSettings(t *testing.T) {
 	inEmptyHome(t)
 	prepares(t, "prod n1 n2 --bootstrap manual --separate-keys", exit.Done, "")
+	const required = "node-id: n1\nkeys: keys\n"
 	const path, custom = "prod/nodes/n1/config.yaml", "join: [\"all:7946\"]\nexpect: 2\nbootstrap: auto\ntls: ./public\n"
 	for before, want := range map[string]string{
 		"join: [\"n1:7946\"] # note\nexpect: 1\ntls: .\r\npeer-tls: .": "join: [\"n1:7946\", \"n2:7946\"] # note\nexpect: 2\nbootstrap: manual\ntls: api\r\npeer-tls: .",
 		custom: custom,
 	} {
-		if err := os.WriteFile(path, []byte(before), 0o600); err != nil {
+		if err := os.WriteFile(path, []byte(required+before), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if prepares(t, "prod", exit.Done, ""); allFiles(t)[path] != want {
+		if prepares(t, "prod", exit.Done, ""); allFiles(t)[path] != required+want {
 			t.Errorf("%q became %q", before, allFiles(t)[path])
 		}
 	}

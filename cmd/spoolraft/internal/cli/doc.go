@@ -33,6 +33,7 @@
 //	imports     send and publish with --lines or --batch
 //	worker      the jobs that work runs
 //	server      serve, dev and healthcheck
+//	settings    the settings of serve
 //	bench       the load generator
 //	faulttest   the checks of the fault tests
 //	prepare     the files of "cluster prepare", whose command is here because it saves a context

@@ -1,11 +1,9 @@
 package cli
 
 import (
-	"errors"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 )
@@ -15,43 +13,9 @@ var layout = strings.NewReplacer("\n", `\n`, "\t", `\t`)
 // cell escapes a user's text so that it cannot add rows or columns to a table, even in a pipe.
 func cell(text string) string { return layout.Replace(term.Visible(text)) }
 
-// decimal wraps an integer flag so that a leading zero does not select octal: 010 is ten.
-type decimal struct{ pflag.Value }
-
-// Set parses the flag.
-func (d decimal) Set(text string) error {
-	digits := strings.TrimLeft(text, "+-")
-	if strings.Trim(digits, "0123456789") == "" && digits != "" {
-		text = text[:len(text)-len(digits)] + strings.TrimLeft(digits[:len(digits)-1], "0") + digits[len(digits)-1:]
-	}
-	if d.Value.Set(text) != nil {
-		return errors.New("must be a whole number in range, written without separators or units, such as 1000")
-	}
-	return nil
-}
-
-// boolean wraps a boolean flag so that its error names the accepted values.
-type boolean struct{ pflag.Value }
-
-// Set parses the flag.
-func (b boolean) Set(text string) error {
-	if b.Value.Set(text) != nil {
-		return errors.New("must be true or false")
-	}
-	return nil
-}
-
-// takeDecimals makes the integer flags of a command and its subcommands read a number with a leading zero
-// as decimal instead of octal. It also makes the errors of their boolean flags name the accepted values.
+// takeDecimals applies [term.TakeDecimals] to a command and its subcommands.
 func takeDecimals(c *cobra.Command) {
-	c.Flags().VisitAll(func(f *pflag.Flag) {
-		switch f.Value.Type() {
-		case "int", "int64", "uint", "uint32", "uint64":
-			f.Value = decimal{f.Value}
-		case "bool":
-			f.Value = boolean{f.Value}
-		}
-	})
+	term.TakeDecimals(c.Flags())
 	for _, sub := range c.Commands() {
 		takeDecimals(sub)
 	}

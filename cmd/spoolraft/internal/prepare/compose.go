@@ -71,13 +71,19 @@ func (r Request) composeOptions(saved Compose, nodes []Node) (Compose, error) {
 	c := Compose{
 		Image:   cmp.Or(r.Compose.Image, saved.Image),
 		Memory:  cmp.Or(r.Compose.Memory, saved.Memory, DefaultComposeMemory),
-		Data:    withoutFinalSlash(cmp.Or(r.Compose.Data, saved.Data)),
-		Backups: withoutFinalSlash(cmp.Or(r.Compose.Backups, saved.Backups)),
+		Data:    directory(cmp.Or(r.Compose.Data, saved.Data)),
+		Backups: directory(cmp.Or(r.Compose.Backups, saved.Backups)),
 	}
 	return c, c.check(nodes)
 }
 
-func withoutFinalSlash(path string) string { return cmp.Or(strings.TrimRight(path, "/"), path) }
+// directory returns the value of an option that names a directory, or that "none" turns off.
+func directory(path string) string {
+	if path == "none" {
+		return ""
+	}
+	return cmp.Or(strings.TrimRight(path, "/"), path)
+}
 
 func (c Compose) check(nodes []Node) error {
 	switch {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -25,6 +26,9 @@ import (
 const ComposeDir = "compose"
 
 const (
+	composeFile = "compose.yaml"
+	privateDir  = "private"
+
 	mountedDirMode  = 0o755
 	mountedFileMode = 0o644
 )
@@ -32,28 +36,48 @@ const (
 func (r Request) projectOf(name string) string { return filepath.Join(r.Dir, ComposeDir, name) }
 
 // writeProjects saves the options, and brings each node's Compose project up to date.
-func (r Request) writeProjects(result Result) error {
+func (r Request) writeProjects(before Layout, result *Result) error {
 	if err := result.Compose.saveIn(r.Dir); err != nil {
 		return err
 	}
+	added := r.addedFiles(before.Nodes, result)
 	for _, n := range result.Nodes {
-		if err := r.writeProject(n, result.Compose); err != nil {
+		err := r.writeProject(n, result.Compose)
+		if err == nil && !before.has(n.Name) {
+			err = writeFiles(r.projectOf(n.Name), added)
+		}
+		if err != nil {
 			return fmt.Errorf("cannot write %s: %w", r.projectOf(n.Name), err)
 		}
 	}
 	return nil
 }
 
+// addedFiles returns the files that the operator has added to the projects of all these nodes, such as compose.override.yaml.
+func (r Request) addedFiles(nodes []Node, result *Result) map[string][]byte {
+	var all []map[string][]byte
+	for _, n := range nodes {
+		files, _ := readFiles(r.projectOf(n.Name)) // The project may not exist yet.
+		maps.DeleteFunc(files, func(name string, _ []byte) bool {
+			return name == composeFile || name == backupFile || strings.HasPrefix(name, privateDir+string(filepath.Separator))
+		})
+		all = append(all, files)
+	}
+	common, others := inCommon(all)
+	result.Unshared = append(result.Unshared, others...)
+	return common
+}
+
 func (r Request) writeProject(n Node, options Compose) error {
 	project := r.projectOf(n.Name)
-	private := filepath.Join(project, "private")
+	private := filepath.Join(project, privateDir)
 	files, err := readFiles(r.dirOf(n))
 	if err != nil {
 		return err
 	}
 	backupEnv := files[backupFile]
 	delete(files, backupFile)
-	files[configFile] = fmt.Appendf(nil, "# This is a copy. Edit %s/%s/%s, and run \"spoolraft cluster prepare\" again.\n%s", NodesDir, n.Name, configFile, files[configFile])
+	files[configFile] = fmt.Appendf(nil, "# This is a copy, which \"spoolraft cluster prepare\" rewrites. Edit %s.\n%s", SettingsFile, files[configFile])
 	trusted := slices.Concat(files[certs.AuthorityFile], []byte("\n"), files[filepath.Join(apiDir, certs.AuthorityFile)])
 	compose, err := options.file(n, trusted)
 	if err != nil {
@@ -67,7 +91,7 @@ func (r Request) writeProject(n Node, options Compose) error {
 		writeMounted(filepath.Join(private, "node"), files),
 		writeMounted(filepath.Join(private, "trusted"), map[string][]byte{certs.AuthorityFile: trusted}),
 		durable.WriteFile(filepath.Join(project, backupFile), backupEnv),
-		durable.WriteFile(filepath.Join(project, "compose.yaml"), compose),
+		durable.WriteFile(filepath.Join(project, composeFile), compose),
 	)
 }
 
@@ -106,14 +130,8 @@ func readFiles(dir string) (map[string][]byte, error) {
 // writeMounted makes dir hold exactly these files, readable by every user. It keeps the directories
 // themselves, because a container may have mounted them.
 func writeMounted(dir string, files map[string][]byte) error {
-	for name, data := range files {
-		path := filepath.Join(dir, name)
-		if err := durable.MakeDir(filepath.Dir(path)); err != nil {
-			return err
-		}
-		if err := durable.WriteFile(path, data); err != nil {
-			return err
-		}
+	if err := writeFiles(dir, files); err != nil {
+		return err
 	}
 	return fs.WalkDir(os.DirFS(dir), ".", func(name string, e fs.DirEntry, err error) error {
 		path := filepath.Join(dir, name)

@@ -135,7 +135,7 @@ func (l Layout) config(n Node) string {
 		}
 	}
 	at := func(port string) string { return net.JoinHostPort(listen, port) }
-	return fmt.Sprintf(`# "spoolraft serve --help" lists all settings.
+	return fmt.Sprintf(`# The settings of all nodes belong in the prepared directory's settings.yaml.
 node-id: %q
 %s
 %s

@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -23,6 +25,7 @@ const (
 	AdminKeyFile = "admin.key"
 	NodesDir     = "nodes"
 	layoutFile   = "cluster.json"
+	contextFile  = "context"
 
 	apiDir         = "api"
 	spareAPIDir    = ".api" // apiDir until the node uses it
@@ -61,6 +64,7 @@ type Result struct {
 	Dropped        []string // the nodes that were left out because their directories are missing
 	Previous       []Node   // the nodes that cluster.json listed before this run
 	Trusted        []byte   // the CA certificates that clients must trust
+	Unshared       []string // the settings and files that differ between the existing nodes, and that new nodes therefore lack
 	Outside        []string // the directories whose certificates were issued elsewhere, and were left alone
 
 	previousCAs certs.Bundle // the content of ca.crt before this run
@@ -72,12 +76,27 @@ func AdminKey(dir string) string {
 	return strings.TrimSpace(string(key))
 }
 
+// ContextName returns the name of the context that the last run has saved, or "".
+func ContextName(dir string) string {
+	name, _ := textfile.ReadASCII(filepath.Join(dir, contextFile))
+	return strings.TrimSpace(string(name))
+}
+
+// SaveContextName records the name of the cluster's context, with which deploy/cluster.sh checks the cluster's health.
+func SaveContextName(dir, name string) error {
+	return durable.WriteFile(filepath.Join(dir, contextFile), []byte(name+"\n"))
+}
+
 // Run prepares the directory. After an error, the result lists the nodes that were finished.
 func (r Request) Run() (result Result, err error) {
 	r.NewKeys = r.NewKeys || r.NewCA == UseCA
 	r.Renew = r.Renew || r.NewKeys
 	before, result, err := r.plan()
 	result.previousCAs = authoritiesIn(r.Dir)
+	var settings settingsFile
+	if err == nil {
+		settings, err = r.planSettings(before, &result)
+	}
 	if err == nil && r.NewCA != "" {
 		err = r.changeCA(before.Nodes)
 	}
@@ -98,8 +117,11 @@ func (r Request) Run() (result Result, err error) {
 			err = r.refresh(n, result)
 		}
 	}
+	if err == nil {
+		err = r.writeSettings(settings, result.Layout)
+	}
 	if err == nil && result.Compose.IsUsed() {
-		err = r.writeProjects(result)
+		err = r.writeProjects(before, &result)
 	}
 	_, outside := r.holders(result.Nodes)
 	for _, h := range outside {
@@ -187,7 +209,7 @@ func (r Request) writeNodes(before Layout, result *Result) error {
 	case len(before.Nodes) == 0:
 		shared, err = r.createShared(result.Layout)
 	case len(added) > 0:
-		shared, err = r.readShared(before.Nodes)
+		shared, err = r.readShared(before.Nodes, result)
 	}
 	if err != nil {
 		return err
@@ -316,24 +338,75 @@ func (r Request) createShared(l Layout) (map[string][]byte, error) {
 	}, nil
 }
 
-// readShared reads the files in sharedFiles from the directories of the existing nodes. A new node
-// therefore also gets any keys that the operator has rotated. readShared returns an error if a file
-// differs between nodes.
-func (r Request) readShared(nodes []Node) (map[string][]byte, error) {
-	shared := make(map[string][]byte)
-	for i, n := range nodes {
+// readShared returns the files for a new node, which are those that all existing nodes have in common. The node
+// therefore also gets any keys that the operator has rotated or added. readShared returns an error if one of
+// sharedFiles differs between nodes.
+func (r Request) readShared(nodes []Node, result *Result) (map[string][]byte, error) {
+	var all []map[string][]byte
+	for _, n := range nodes {
+		files, err := readFiles(r.dirOf(n))
+		if err != nil {
+			return nil, err
+		}
+		maps.DeleteFunc(files, func(name string, _ []byte) bool { return isOwnFile(name) })
 		for _, name := range sharedFiles {
-			data, err := os.ReadFile(filepath.Join(r.dirOf(n), name))
-			if err != nil {
-				return nil, err
+			if _, found := files[name]; !found {
+				return nil, fmt.Errorf("%s is missing: copy it from another node", filepath.Join(r.dirOf(n), name))
 			}
-			if i > 0 && !bytes.Equal(data, shared[name]) {
-				return nil, fmt.Errorf("the file %s differs between %s and %s, so it is unclear which one a new node needs: make them equal", name, r.dirOf(nodes[0]), r.dirOf(n))
-			}
-			shared[name] = data
+		}
+		files[backupFile] = backupTarget.ReplaceAll(files[backupFile], nil)
+		all = append(all, files)
+	}
+	shared, others := inCommon(all)
+	for _, name := range sharedFiles {
+		if slices.Contains(others, name) {
+			return nil, fmt.Errorf("the file %s differs between the directories in %s, so it is unclear which one a new node needs: make them equal", name, filepath.Join(r.Dir, NodesDir))
 		}
 	}
+	result.Unshared = append(result.Unshared, others...)
 	return shared, nil
+}
+
+// backupTarget matches the lines of backup.env with which one node uploads backups.
+var backupTarget = regexp.MustCompile(`(?m)^(BACKUP_TO|RCLONE_\w+)=.*\n?`)
+
+// isOwnFile reports whether each node gets its own version of a file in its directory.
+func isOwnFile(name string) bool {
+	isTLSFile := name == certs.CertificateFile || name == certs.KeyFile || name == certs.AuthorityFile
+	return isTLSFile || name == configFile || filepath.Dir(name) == apiDir
+}
+
+// inCommon returns the files that are the same in all sets, and the sorted names of the others.
+func inCommon(sets []map[string][]byte) (common map[string][]byte, others []string) {
+	common = map[string][]byte{}
+	for _, set := range sets {
+		for name, data := range set {
+			lacksIt := func(other map[string][]byte) bool {
+				theirs, found := other[name]
+				return !found || !bytes.Equal(theirs, data)
+			}
+			if slices.ContainsFunc(sets, lacksIt) {
+				others = append(others, name)
+			} else {
+				common[name] = data
+			}
+		}
+	}
+	slices.Sort(others)
+	return common, slices.Compact(others)
+}
+
+func writeFiles(dir string, files map[string][]byte) error {
+	for name, data := range files {
+		path := filepath.Join(dir, name)
+		if err := durable.MakeDir(filepath.Dir(path)); err != nil {
+			return err
+		}
+		if err := durable.WriteFile(path, data); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // writeNode builds a node's directory under a temporary name, and then renames it.
@@ -346,10 +419,8 @@ func (r Request) writeNode(n Node, result Result, ca *certs.Authority, shared ma
 	if err := r.certify(dir, n, result, ca); err != nil {
 		return err
 	}
-	for name, data := range shared {
-		if err := durable.WriteFile(filepath.Join(dir, name), data); err != nil {
-			return err
-		}
+	if err := writeFiles(dir, shared); err != nil {
+		return err
 	}
 	config := r.refreshConfig(result.config(n), dir, n, result)
 	if err := durable.WriteFile(filepath.Join(dir, configFile), []byte(config)); err != nil {

@@ -25,7 +25,6 @@ func (l Layout) expectLine() string { return fmt.Sprint("expect: ", min(len(l.No
 
 // refresh updates the lines of a node's files that depend on the other nodes or on the
 // safeguards. It keeps addresses that the operator has chosen, such as a load balancer's.
-// deploy/install.sh carries the same lines over to the installed files.
 func (r Request) refresh(n Node, result Result) error {
 	err := edit(filepath.Join(r.dirOf(n), configFile), func(text string) string { return r.refreshConfig(text, r.dirOf(n), n, result) })
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/cli"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/server"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/settings"
 )
 
 var update = flag.Bool("update", false, "rewrite the reference pages")
@@ -26,7 +27,7 @@ const regenerate = "go test ./cmd/spoolraft/internal/reference -update"
 // option is a flag as the generated reference pages show it.
 type option struct{ Name, Value, Default, Usage string }
 
-func (o option) Variable() string { return server.EnvName(o.Name) }
+func (o option) Variable() string { return settings.EnvName(o.Name) }
 
 // command is the section of the CLI reference for one command. If earlier sections have the same text or
 // flags, the section refers to them instead of repeating them.

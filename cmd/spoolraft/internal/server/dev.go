@@ -24,6 +24,7 @@ import (
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/cli"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/queuefile"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/settings"
 	"github.com/spoolraft/spoolraft/httpapi"
 	"github.com/spoolraft/spoolraft/httpapi/faults"
 )
@@ -42,7 +43,7 @@ type devConfig struct {
 	data   string
 	faults bool
 	queues string
-	sqs    SQS
+	sqs    settings.SQS
 
 	fixture bool // whether a test fixture has started this process
 }
@@ -76,8 +77,8 @@ and stops when its standard input closes.`,
 	f.IntVar(&config.nodes, "nodes", 1, "number of nodes: 1, 3, 5 or 7")
 	f.StringVar(&config.data, "data", "", "keep the data in this directory (default: a temporary one, removed on exit)")
 	f.BoolVar(&config.faults, "faults", false, "enable fault injection for testing clients")
-	f.StringVar(&config.queues, "queues", "", queuesUsage)
-	config.sqs.addFlags(f, "listen `address` of the Amazon SQS API, such as 127.0.0.1:9324; additional nodes use the following ports (default: off)")
+	f.StringVar(&config.queues, "queues", "", settings.QueuesUsage)
+	config.sqs.AddFlags(f, "listen `address` of the Amazon SQS API, such as 127.0.0.1:9324; additional nodes use the following ports (default: off)")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if err := config.check(); err != nil {
 			return err
@@ -97,13 +98,13 @@ and stops when its standard input closes.`,
 }
 
 func (c devConfig) check() error {
-	if !validListen(c.listen) {
-		return configErrorf("--listen %q must be host:port or :port", c.listen)
+	if !settings.ValidListen(c.listen) {
+		return settings.Errorf("--listen %q must be host:port or :port", c.listen)
 	}
 	if c.nodes < 1 || c.nodes > maxDevNodes || c.nodes%2 == 0 {
-		return configErrorf("--nodes %d must be 1, 3, 5 or 7", c.nodes)
+		return settings.Errorf("--nodes %d must be 1, 3, 5 or 7", c.nodes)
 	}
-	return c.sqs.check()
+	return c.sqs.Check()
 }
 
 func runDev(ctx context.Context, config devConfig, stdout, stderr io.Writer) (err error) {
@@ -236,7 +237,7 @@ func storedNodes(data string) (count int) {
 func (c devConfig) start(ctx context.Context, listeners []apiListeners, data string, queues []queuefile.File, logs devLogs, injector *faults.Injector) ([]*node, error) {
 	limit := budget.Find(0)
 	hub, memory := discovery.NewHub(), budget.Start(limit)
-	sqs := c.sqs.api()
+	sqs := sqsAPI(c.sqs)
 	var nodes []*node
 	for i, l := range listeners {
 		id := devNodeID(i)

@@ -7,7 +7,7 @@
 // # Map of the files
 //
 //	serve.go, dev.go                         the two commands
-//	config.go, security.go, sqs.go           their flags, with misspelt.go for mistyped variables
+//	security.go, sqs.go                      their key files and their SQS API; package settings has their flags
 //	node.go, lameduck.go, signals.go         the start and the shutdown of one node
 //	listeners.go, connections.go, hosts.go   the HTTP listeners and their limits
 //	reload.go, filestatus.go, expiry.go      key and certificate files, and the warnings about them

@@ -14,6 +14,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
+
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/settings"
 )
 
 // TestFileStatus changes the key files of three nodes, and checks the warnings and metrics after each
@@ -33,7 +35,7 @@ func TestFileStatus(t *testing.T) {
 	const keys = "first-secret-key-1 scopes=admin name=ops\nsecond-secret-key-2 spools=a,b\n"
 	var nodes []*fileStatus
 	for _, node := range []string{"n1", "n2", "n3"} {
-		config := Config{NodeID: node, Security: Security{Keys: write(node, flagKeys, keys), SQSKeys: write(node, flagSQSKeys, master("a")+master("b"))}}
+		config := Config{settings.Config{NodeID: node, Security: settings.Security{Keys: write(node, flagKeys, keys), SQSKeys: write(node, flagSQSKeys, master("a")+master("b"))}}}
 		secrets, err := config.openSecrets(false)
 		if err != nil {
 			t.Fatal(err)

@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/settings"
 )
 
 // debian is a machine at 10.0.0.1 and 192.168.0.1 that resolves its own name to 127.0.1.1.
@@ -45,7 +47,7 @@ func TestGossipResolvesANameUnlessThatCouldCutNodesOff(t *testing.T) {
 		{gossip: "own:7946", peer: "own:7000", reason: "other machines cannot reach"},
 		{gossip: "localhost:7946", peer: "localhost:7000", join: "own:7946", reason: "--join reaches this node at 127.0.1.1"},
 	} {
-		config := Config{Gossip: c.gossip, Peer: c.peer, Advertise: c.advertise, Join: strings.Fields(c.join)}
+		config := Config{settings.Config{Gossip: c.gossip, Peer: c.peer, Advertise: c.advertise, Join: strings.Fields(c.join)}}
 		got, err := config.gossipAddress(debian)
 		if c.reason == "" && (got != c.want || err != nil) {
 			t.Errorf("%+v: got %q and %v", c, got, err)

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/settings"
 )
 
 const healthcheckTimeout = 3 * time.Second
@@ -24,17 +24,17 @@ func healthcheckCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "healthcheck",
 		Short:   "Check whether the node in this container is ready",
-		Long:    "Check whether the node in this container is ready. Without flags, the command finds the node's\naddress as serve does: in the environment, and in the file that " + EnvName(flagConfig) + " names.",
+		Long:    "Check whether the node in this container is ready. Without flags, the command finds the node's\naddress as serve does: in the environment, and in the file that " + settings.EnvName("config") + " names.",
 		Example: `  spoolraft healthcheck --http :8080`,
 		Args:    cobra.NoArgs,
 		Hidden:  true,
 	}
-	c.Flags().StringVar(&plain, "http", DefaultHTTP, "HTTP address of the node (env "+EnvName("http")+")")
-	c.Flags().StringVar(&https, "https", "", "HTTPS address of the node (env "+EnvName("https")+", default "+DefaultHTTPS+" with "+EnvName("tls")+")")
+	c.Flags().StringVar(&plain, "http", settings.DefaultHTTP, "HTTP address of the node (env "+settings.EnvName("http")+")")
+	c.Flags().StringVar(&https, "https", "", "HTTPS address of the node (env "+settings.EnvName("https")+", default "+settings.DefaultHTTPS+" with "+settings.EnvName("tls")+")")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		node := new(Config)
 		if !c.Flags().Changed("http") {
-			node = configWithoutFlags()
+			node.Config = *settings.WithoutFlags()
 			node.HTTPS = cmp.Or(https, node.HTTPS)
 		}
 		node.HTTP = cmp.Or(node.HTTP, plain)
@@ -54,26 +54,16 @@ func healthcheckCommand() *cobra.Command {
 func (c *Config) localURL() (string, error) {
 	scheme, address := "http://", c.HTTP
 	if c.HTTPS != "" || c.TLS != "" {
-		scheme, address = "https://", cmp.Or(c.HTTPS, DefaultHTTPS)
+		scheme, address = "https://", cmp.Or(c.HTTPS, settings.DefaultHTTPS)
 	}
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
-		return "", configErrorf("the address %q must be host:port or :port", address)
+		return "", settings.Errorf("the address %q must be host:port or :port", address)
 	}
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
 		host = "127.0.0.1"
 	}
 	return scheme + net.JoinHostPort(host, port), nil
-}
-
-// configWithoutFlags returns the settings from the environment and the configuration file. It ignores
-// invalid settings, because the running node may have been started with flags that override them.
-func configWithoutFlags() *Config {
-	config, flags := new(Config), pflag.NewFlagSet("serve", pflag.ContinueOnError)
-	config.AddFlags(flags)
-	_ = fromEnv(flags)
-	_ = config.fromFile(flags)
-	return config
 }
 
 // localClient calls the node on this machine. It skips certificate verification, because

@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/settings"
 )
 
 func TestHealthcheckReadsTheConfigurationFile(t *testing.T) {
@@ -15,8 +17,8 @@ func TestHealthcheckReadsTheConfigurationFile(t *testing.T) {
 	if err := os.WriteFile(path, []byte("tls: certs\nhttps: "+address+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	t.Setenv(EnvName(flagConfig), path)
-	t.Setenv(EnvName("http"), address) // A decoy: if the health check ignored the config file, it would send plain HTTP to this TLS address and fail.
+	t.Setenv(settings.EnvName("config"), path)
+	t.Setenv(settings.EnvName("http"), address) // A decoy: if the health check ignored the config file, it would send plain HTTP to this TLS address and fail.
 	c := healthcheckCommand()
 	if err := c.RunE(c, nil); err != nil {
 		t.Error(err)

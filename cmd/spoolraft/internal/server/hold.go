@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/settings"
 	"github.com/spoolraft/spoolraft/internal/sleep"
 )
 
@@ -50,7 +51,7 @@ func holdCommand() *cobra.Command {
 		if len(args) == 0 {
 			return exit.Usagef("give either the NAME of a service or --end")
 		}
-		node := configWithoutFlags()
+		node := Config{*settings.WithoutFlags()}
 		url, err := node.localURL()
 		if err != nil {
 			return err

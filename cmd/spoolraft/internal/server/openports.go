@@ -4,12 +4,13 @@ import (
 	"strings"
 
 	"github.com/spoolraft/spoolraft/cluster/storage"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/settings"
 )
 
 // checkPorts returns an error if strangers could reach the peer or the gossip port without the operator's consent.
 // gossip is the result of [Config.gossipAddress].
 func (c *Config) checkPorts(gossip string) error {
-	staysOnLoopback := storage.IsIsolated(c.Data) || c.private && storage.MayStayPrivate(c.Data)
+	staysOnLoopback := storage.IsIsolated(c.Data) || c.Private && storage.MayStayPrivate(c.Data)
 	if c.TrustedNetwork || staysOnLoopback {
 		return nil
 	}
@@ -26,7 +27,7 @@ func (c *Config) checkPorts(gossip string) error {
 	if len(ports) == 0 {
 		return nil
 	}
-	return configErrorf("anyone who reaches %s. Either set %s on all nodes (spoolraft cluster prepare writes the files), "+
-		"or set --%s (%s=true) if only the cluster's nodes can reach this one",
-		strings.Join(ports, ", and anyone who reaches "), strings.Join(flags, " and "), flagTrustedNetwork, EnvName(flagTrustedNetwork))
+	return settings.Errorf("anyone who reaches %s. Either set %s on all nodes (spoolraft cluster prepare writes the files), "+
+		"or set --trusted-network (SPOOLRAFT_TRUSTED_NETWORK=true) if only the cluster's nodes can reach this one",
+		strings.Join(ports, ", and anyone who reaches "), strings.Join(flags, " and "))
 }

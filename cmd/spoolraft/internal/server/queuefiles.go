@@ -10,16 +10,10 @@ import (
 
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/queuefile"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/settings"
 )
 
-const (
-	// defaultQueues is the default directory for queue files. It is the same as in Spooler's local container
-	// image.
-	defaultQueues = "/etc/spooler/queues.d"
-	queuesUsage   = "`directory` with one NAME.yaml or NAME.yml file for each queue, and one NAME.topic.yaml for each topic, to create if it is missing, and one NAME.schedule.yaml for each schedule (default " + defaultQueues + ", if it exists)"
-)
-
-// readQueues reads the files in a directory, or in defaultQueues if directory is "". It returns the queues,
+// readQueues reads the files in a directory, or in settings.DefaultQueues if directory is "". It returns the queues,
 // the topics and then the schedules, because each kind may refer to the earlier ones. It logs each file
 // that it skips.
 //
@@ -27,12 +21,12 @@ const (
 // If hasData is true, meaning that the node has run before, readQueues logs such a mistake and skips the
 // file, so that the node still starts.
 func readQueues(directory string, hasData bool, logger *slog.Logger) ([]queuefile.File, error) {
-	found, err := queuefile.ReadDirectory(cmp.Or(directory, defaultQueues))
+	found, err := queuefile.ReadDirectory(cmp.Or(directory, settings.DefaultQueues))
 	if directory == "" && errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, configErrorf("cannot read the queue directory: %s", err)
+		return nil, settings.Errorf("cannot read the queue directory: %s", err)
 	}
 	for _, path := range found.Skipped {
 		logger.Warn("skipped a file in the queue directory because its name does not end in .yaml or .yml", "file", path)
@@ -40,7 +34,7 @@ func readQueues(directory string, hasData bool, logger *slog.Logger) ([]queuefil
 	for _, file := range found.Invalid {
 		alwaysRejected := filepath.Ext(file.Path) == ".yaml" && !file.PartlyValid
 		if alwaysRejected || !hasData {
-			return nil, ConfigError{file.Err.Error()}
+			return nil, settings.Errorf("%v", file.Err)
 		}
 		logger.Warn("skipped an invalid queue file", "file", file.Path, "error", file.Err)
 	}

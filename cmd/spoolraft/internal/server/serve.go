@@ -15,9 +15,13 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/cli"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/settings"
 	"github.com/spoolraft/spoolraft/httpapi"
 	"github.com/spoolraft/spoolraft/httpapi/faults"
 )
+
+// Config is the configuration of the serve command.
+type Config struct{ settings.Config }
 
 // Commands returns the commands that run nodes, and the helper commands for the container image.
 func Commands() []*cobra.Command {
@@ -80,7 +84,8 @@ func serve(ctx context.Context, config Config, stderr io.Writer) error {
 	api := httpapi.Config{
 		AnyKey:          config.InsecureAnyKey,
 		MaxPayloadBytes: int64(config.MaxPayload),
-		SQS:             config.SQS.api(),
+		SQS:             sqsAPI(config.SQS),
+		TrustedProxies:  config.Proxies,
 		AccessLog:       config.AccessLog,
 		Nameless:        !config.MetricsNames,
 		Version:         cli.Version,
@@ -96,10 +101,7 @@ func serve(ctx context.Context, config Config, stderr io.Writer) error {
 	}
 	secrets, err := config.openSecrets(storage.MadeLenient(config.Data))
 	if err != nil {
-		return ConfigError{err.Error()}
-	}
-	if api.TrustedProxies, err = httpapi.ParseProxies(config.TrustedProxies); err != nil {
-		return configErrorf("--trusted-proxies %v", err)
+		return settings.Errorf("%v", err)
 	}
 	limit := budget.Find(config.Memory)
 	api.MaxConnections, api.SpareConnections = connectionLimits(config.MaxConnections, limit.Size, config.Security.TLS != "")
@@ -111,13 +113,16 @@ func serve(ctx context.Context, config Config, stderr io.Writer) error {
 	if most := api.MaxConnections; most < config.MaxConnections {
 		logger.Info("lowered the connection limit below --max-connections to fit the memory budget or the open file limit", "connections", most)
 	}
-	if config.ignored != "" {
-		logger.Warn("the configuration file has settings after a --- line, which are ignored: remove the --- line", "file", config.ignored)
+	if config.Ignored != "" {
+		logger.Warn("the configuration file has settings after a --- line, which are ignored: remove the --- line", "file", config.Ignored)
 	}
-	for _, name := range config.misspelt {
+	if config.UnusedData != "" {
+		logger.Warn("the data directory in the configuration file is not used, because a flag or a variable names another one", "unused", config.UnusedData, "used", config.Data)
+	}
+	for _, name := range config.Misspelt {
 		logger.Warn("ignored an environment variable that is not a known setting", "name", name)
 	}
-	for _, name := range config.emptied {
+	for _, name := range config.Emptied {
 		logger.Warn("a security setting is empty, which turns that protection off; is a shell variable unset?", "name", name)
 	}
 	for _, warning := range secrets.warnings {
@@ -177,7 +182,7 @@ func (c *Config) cluster(secrets *secrets, logger *slog.Logger) cluster.Config {
 		NodeID:        c.NodeID,
 		DataDir:       c.Data,
 		PeerListen:    c.Peer,
-		Private:       c.private,
+		Private:       c.Private,
 		Advertise:     c.Advertise,
 		Gossip:        discovery.GossipConfig{Listen: c.Gossip, Join: c.Join},
 		Expect:        c.Expect,

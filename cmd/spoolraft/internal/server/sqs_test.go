@@ -19,11 +19,11 @@ func TestSQSFlags(t *testing.T) {
 			t.Errorf("%s: %v", flags, err)
 		}
 	}
-	if c, err := resolve(t, strings.Fields(required)...); err != nil || c.SQS.api() != nil {
+	if c, err := resolve(t, strings.Fields(required)...); err != nil || sqsAPI(c.SQS) != nil {
 		t.Errorf("the API is on by default: %v", err)
 	}
 	c, err := resolve(t, strings.Fields(required+"--sqs :1 --sqs-url https://h:2/ --sqs-retry-dedup=false")...)
-	if api := c.SQS.api(); err != nil || api.URL != "https://h:2" || !api.NoRetryDedup {
+	if api := sqsAPI(c.SQS); err != nil || api.URL != "https://h:2" || !api.NoRetryDedup {
 		t.Errorf("%+v, %v", api, err)
 	}
 }

@@ -1,4 +1,4 @@
-package server
+package settings
 
 import (
 	"cmp"
@@ -19,8 +19,10 @@ import (
 	"github.com/spoolraft/spoolraft/cluster"
 	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/cluster/storage"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/textfile"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi"
 )
 
 // Config is the configuration of the serve command.
@@ -50,11 +52,14 @@ type Config struct {
 	SQS          SQS
 	Security
 
-	private   bool     // whether to listen for peers on loopback only; see [cluster.Config.Private]
-	ignored   string   // the path of the configuration file, if it has settings after a "---" line, which are ignored
-	ignoredAt string   // the first ignored setting
-	emptied   []string // security settings that were given an empty value
-	misspelt  []string // environment variables that look like settings but match none
+	// [Config.Resolve] sets the remaining fields.
+	Private    bool             // whether to listen for peers on loopback only; see [cluster.Config.Private]
+	Ignored    string           // the path of the configuration file, if it has settings after a "---" line, which are ignored
+	ignoredAt  string           // the first ignored setting
+	UnusedData string           // the file's data directory, if a flag or a variable names another one
+	Proxies    *httpapi.Proxies // TrustedProxies, parsed
+	Emptied    []string         // security settings that were given an empty value
+	Misspelt   []string         // environment variables that look like settings but match none
 }
 
 // The default listen addresses and limits.
@@ -67,24 +72,31 @@ const (
 	minMemory         = budget.Size(64 << 20)
 )
 
-// ConfigError describes an invalid configuration in one line.
-type ConfigError struct{ text string }
+const (
+	// DefaultQueues is the default directory for queue files. It is the same as in Spooler's local container
+	// image.
+	DefaultQueues = "/etc/spooler/queues.d"
+	// QueuesUsage describes --queues.
+	QueuesUsage = "`directory` with one NAME.yaml or NAME.yml file for each queue, and one NAME.topic.yaml for each topic, to create if it is missing, and one NAME.schedule.yaml for each schedule (default " + DefaultQueues + ", if it exists)"
+)
 
-func (e ConfigError) Error() string { return e.text }
+// Error describes an invalid configuration in one line.
+type Error struct{ text string }
+
+func (e Error) Error() string { return e.text }
 
 // ExitCode returns the exit code for usage errors.
-func (ConfigError) ExitCode() int { return 2 }
+func (Error) ExitCode() int { return 2 }
 
-func configErrorf(format string, args ...any) error {
-	return ConfigError{fmt.Sprintf(format, args...)}
+// Errorf returns an [Error].
+func Errorf(format string, args ...any) error {
+	return Error{fmt.Sprintf(format, args...)}
 }
 
 const (
 	envPrefix   = "SPOOLRAFT_"
 	flagConfig  = "config"
 	flagUpgrade = "upgrade"
-
-	flagTrustedNetwork = "trusted-network"
 )
 
 // AddFlags adds the flags of the serve command. Each flag can also be set by an environment variable and,
@@ -101,7 +113,7 @@ func (c *Config) AddFlags(f *pflag.FlagSet) {
 	f.StringVar(&c.Bootstrap, "bootstrap", "auto", "`mode` in which nodes without data create a cluster if they find none: auto, as soon as --expect of them meet, or manual, only with spoolraft cluster bootstrap")
 	f.StringVar(&c.Upgrade, flagUpgrade, "auto", "`mode` in which an upgrade becomes permanent: auto, as soon as every node runs the new release, or manual, only with spoolraft cluster finish-upgrade; not allowed in the --config file")
 	c.Security.addFlags(f)
-	c.SQS.addFlags(f, "listen `address` of the Amazon SQS API, such as :9324; it uses HTTPS if --tls is set (default: off)")
+	c.SQS.AddFlags(f, "listen `address` of the Amazon SQS API, such as :9324; it uses HTTPS if --tls is set (default: off)")
 	f.StringVar(&c.LogStore, "log-store", "wal", "Raft log store: wal or bolt")
 	f.IntVar(&c.MaxPayload, "max-payload", defaultMaxPayload, "maximum payload size in bytes, including attributes")
 	f.TextVar(&c.Memory, "memory", budget.Size(0), "memory budget of the node, as a `size` such as 1700MiB (default: GOMEMLIMIT, or else 90% of the container's limit or 75% of the machine's memory)")
@@ -114,7 +126,7 @@ func (c *Config) AddFlags(f *pflag.FlagSet) {
 	f.BoolVar(&c.MetricsNames, "metrics-names", true, "include the names of spools, queues and channels in /metrics, which requires no API key")
 	f.BoolVar(&c.Pprof, "pprof", false, "serve Go's profiles at /debug/pprof/ of the API, to admin keys only")
 	f.BoolVar(&c.Faults, "faults", false, "enable fault injection for testing clients; never use it in production")
-	f.StringVar(&c.Queues, "queues", "", queuesUsage)
+	f.StringVar(&c.Queues, "queues", "", QueuesUsage)
 	f.Var(&c.Egress, "channel-allow", "allowlist of `servers` for the HTTP steps and Kafka token requests of channels: hosts, host:port pairs or networks, separated by commas (default: all except link-local addresses and this cluster)")
 	f.String(flagConfig, "", "YAML configuration `file` whose keys are the names of these flags")
 }
@@ -128,19 +140,53 @@ func (c *Config) Resolve(f *pflag.FlagSet) error {
 	if err := c.fromFile(f); err != nil {
 		return err
 	}
+	return c.complete(f, storage.MadeLenient(c.Data))
+}
+
+// FromFiles returns the configuration of a node whose configuration file has the settings of all these files.
+// The node gets its data directory from elsewhere. The environment has no effect.
+func FromFiles(files ...textfile.Text) (*Config, error) {
+	c, f := newConfig()
+	c.Data = "data"
+	for _, text := range files {
+		if err := c.fromText(f, text); err != nil {
+			return nil, err
+		}
+	}
+	return c, c.complete(f, false)
+}
+
+// WithoutFlags returns the settings from the environment and the configuration file. It ignores
+// invalid settings, because the running node may have been started with flags that override them.
+func WithoutFlags() *Config {
+	c, f := newConfig()
+	_ = fromEnv(f)
+	_ = c.fromFile(f)
+	return c
+}
+
+func newConfig() (*Config, *pflag.FlagSet) {
+	c, f := new(Config), pflag.NewFlagSet("serve", pflag.ContinueOnError)
+	c.AddFlags(f)
+	term.TakeDecimals(f)
+	return c, f
+}
+
+// complete validates the settings that f has set, and applies the defaults that depend on them.
+func (c *Config) complete(f *pflag.FlagSet, lenient bool) error {
 	if err := c.check(); err != nil {
 		return err
 	}
-	if c.ignored != "" && !storage.MadeLenient(c.Data) {
-		return configErrorf("%s has settings after a --- line, which would be ignored (%s): remove the --- line", c.ignored, c.ignoredAt)
+	if c.Ignored != "" && !lenient {
+		return Errorf("%s has settings after a --- line, which would be ignored (%s): remove the --- line", c.Ignored, c.ignoredAt)
 	}
-	c.misspelt = misspelt(f)
+	c.Misspelt = misspelt(f)
 	for _, name := range []string{"tls", "peer-tls", "gossip-keys"} {
 		if f.Changed(name) && f.Lookup(name).Value.String() == "" {
-			c.emptied = append(c.emptied, name)
+			c.Emptied = append(c.Emptied, name)
 		}
 	}
-	c.private = c.Expect == 1 && len(c.Join) == 0 && !f.Changed("peer") && !f.Changed("gossip") && !f.Changed("advertise")
+	c.Private = c.Expect == 1 && len(c.Join) == 0 && !f.Changed("peer") && !f.Changed("gossip") && !f.Changed("advertise")
 	return c.checkSecurity(f.Changed("http"))
 }
 
@@ -175,7 +221,7 @@ func fromEnv(f *pflag.FlagSet) error {
 			return
 		}
 		if e := f.Set(flag.Name, text); e != nil {
-			err = configErrorf("%s is %q: %s", name, text, valueError(e))
+			err = Errorf("%s is %q: %s", name, text, valueError(e))
 		}
 	})
 	return err
@@ -188,23 +234,31 @@ func (c *Config) fromFile(f *pflag.FlagSet) error {
 	}
 	text, err := textfile.Read(path)
 	if err != nil {
-		return configErrorf("cannot read the configuration file: %s", err)
+		return Errorf("cannot read the configuration file: %s", err)
 	}
+	return c.fromText(f, text)
+}
+
+func (c *Config) fromText(f *pflag.FlagSet, text textfile.Text) error {
+	path := text.File
 	documents, err := text.Settings()
 	switch {
 	case len(documents) == 0 && err != nil:
-		return ConfigError{err.Error()}
+		return Error{err.Error()}
 	case len(documents) == 0:
 		return nil
 	case err != nil:
-		c.ignored, c.ignoredAt = path, err.Error()
+		c.Ignored, c.ignoredAt = path, err.Error()
 	}
 	if later := slices.Concat(documents[1:]...); len(later) > 0 {
-		c.ignored, c.ignoredAt = path, fmt.Sprintf("%s on line %d", later[0].Name, later[0].Line)
+		c.Ignored, c.ignoredAt = path, fmt.Sprintf("%s on line %d", later[0].Name, later[0].Line)
 	}
 	for _, setting := range documents[0] {
+		if setting.Name == "data" && f.Changed("data") && setting.Value.Value != c.Data {
+			c.UnusedData = setting.Value.Value
+		}
 		if err := fromSetting(f, setting); err != nil {
-			return configErrorf("%s:%d: %s", path, setting.Line, err)
+			return Errorf("%s:%d: %s", path, setting.Line, err)
 		}
 	}
 	return nil
@@ -218,7 +272,7 @@ func fromSetting(f *pflag.FlagSet, s textfile.Setting) error {
 	if s.Name == flagUpgrade {
 		return fmt.Errorf("an earlier release would not start with %s in this file, which would prevent a rollback: set %s in the environment instead", s.Name, EnvName(s.Name))
 	}
-	text, err := scalar(s.Value)
+	text, err := FlagText(s.Value)
 	switch {
 	case err != nil:
 		return fmt.Errorf("%s %w", s.Name, err)
@@ -233,8 +287,8 @@ func fromSetting(f *pflag.FlagSet, s textfile.Setting) error {
 	return nil
 }
 
-// scalar returns a YAML value as flag text. It joins the items of a list with commas.
-func scalar(node *yaml.Node) (string, error) {
+// FlagText returns a YAML value as flag text. It joins the items of a list with commas.
+func FlagText(node *yaml.Node) (string, error) {
 	switch node.Kind {
 	case yaml.ScalarNode:
 		return node.Value, nil
@@ -268,26 +322,26 @@ func valueError(err error) string {
 func (c *Config) check() error {
 	switch {
 	case c.NodeID == "":
-		return configErrorf("--node-id is required: give each node a unique, permanent name such as n1")
+		return Errorf("--node-id is required: give each node a unique, permanent name such as n1")
 	case !member.ValidNode(c.NodeID):
-		return configErrorf("--node-id %q must be 1 to 63 letters, digits, dots, dashes and underscores, with a letter or digit first", c.NodeID)
+		return Errorf("--node-id %q must be 1 to 63 letters, digits, dots, dashes and underscores, with a letter or digit first", c.NodeID)
 	case c.Data == "":
-		return configErrorf("--data is required: use a persistent directory such as /var/lib/spoolraft")
+		return Errorf("--data is required: use a persistent directory such as /var/lib/spoolraft")
 	case c.LogStore != "wal" && c.LogStore != "bolt":
-		return configErrorf("--log-store %q must be wal or bolt", c.LogStore)
+		return Errorf("--log-store %q must be wal or bolt", c.LogStore)
 	case c.Bootstrap != "auto" && c.Bootstrap != "manual":
-		return configErrorf("--bootstrap %q must be auto or manual", c.Bootstrap)
+		return Errorf("--bootstrap %q must be auto or manual", c.Bootstrap)
 	case c.Upgrade != "auto" && c.Upgrade != "manual":
-		return configErrorf("--upgrade %q must be auto or manual", c.Upgrade)
+		return Errorf("--upgrade %q must be auto or manual", c.Upgrade)
 	case c.MaxPayload < 1 || c.MaxPayload > fsm.MaxPayloadBytes:
-		return configErrorf("--max-payload %d must be 1 to %d bytes", c.MaxPayload, fsm.MaxPayloadBytes)
+		return Errorf("--max-payload %d must be 1 to %d bytes", c.MaxPayload, fsm.MaxPayloadBytes)
 	case c.Memory != 0 && c.Memory < minMemory:
-		return configErrorf("--memory %s must be at least %s, which an empty node needs", c.Memory, minMemory)
+		return Errorf("--memory %s must be at least %s, which an empty node needs", c.Memory, minMemory)
 	}
 	if err := c.checkAddresses(); err != nil {
 		return err
 	}
-	if err := c.SQS.check(); err != nil {
+	if err := c.SQS.Check(); err != nil {
 		return err
 	}
 	return c.checkExpect()
@@ -295,22 +349,23 @@ func (c *Config) check() error {
 
 func (c *Config) checkAddresses() error {
 	for _, a := range []struct{ flag, address string }{{"http", cmp.Or(c.HTTP, DefaultHTTP)}, {"peer", c.Peer}, {"gossip", c.Gossip}, {"https", cmp.Or(c.HTTPS, DefaultHTTPS)}} {
-		if !validListen(a.address) {
-			return configErrorf("--%s %q must be host:port or :port", a.flag, a.address)
+		if !ValidListen(a.address) {
+			return Errorf("--%s %q must be host:port or :port", a.flag, a.address)
 		}
 	}
 	for _, a := range c.Join {
-		if host, _, err := net.SplitHostPort(a); err != nil || host == "" || !validListen(a) {
-			return configErrorf("--join %q must be host:port, with the port of that node's --gossip", a)
+		if host, _, err := net.SplitHostPort(a); err != nil || host == "" || !ValidListen(a) {
+			return Errorf("--join %q must be host:port, with the port of that node's --gossip", a)
 		}
 	}
-	if host, _, err := net.SplitHostPort(c.Advertise); err == nil && (host == "" || !validListen(c.Advertise)) {
-		return configErrorf("--advertise %q must be host or host:port", c.Advertise)
+	if host, _, err := net.SplitHostPort(c.Advertise); err == nil && (host == "" || !ValidListen(c.Advertise)) {
+		return Errorf("--advertise %q must be host or host:port", c.Advertise)
 	}
 	return nil
 }
 
-func validListen(address string) bool {
+// ValidListen reports whether address has the form host:port or :port.
+func ValidListen(address string) bool {
 	_, port, err := net.SplitHostPort(address)
 	if err != nil {
 		return false
@@ -326,9 +381,9 @@ func (c *Config) checkExpect() error {
 	case c.Expect == 0 && len(c.Join) == 0:
 		c.Expect = 1
 	case c.Expect == 0:
-		return configErrorf("--expect is required with --join: set it to the number of nodes that bootstrap the cluster")
+		return Errorf("--expect is required with --join: set it to the number of nodes that bootstrap the cluster")
 	case c.Expect < 0:
-		return configErrorf("--expect %d must be at least 1", c.Expect)
+		return Errorf("--expect %d must be at least 1", c.Expect)
 	}
 	return nil
 }

@@ -21,6 +21,9 @@ type Cluster struct {
 	Nodes     []Node `json:"nodes"`
 
 	Warnings []string `json:"warnings"` // descriptions of problems that need an operator
+
+	// BackupAgeMs is the time since the last [Client.ConfirmBackup]. It is -1 if there was none, and 0 if the node keeps no record.
+	BackupAgeMs int64 `json:"backupAgeMs,omitempty"`
 }
 
 // Node is the status of one node of a [Cluster]. Unknown values are zero.
@@ -91,8 +94,8 @@ func (c *Client) Backup(ctx context.Context) (io.ReadCloser, error) {
 	return a.stream, nil
 }
 
-// ConfirmBackup tells the cluster that a backup is safely stored. The node exports the time of the
-// confirmation as a metric, so that an alert can fire when backups stop.
+// ConfirmBackup tells the cluster that a backup is safely stored. The status and a metric show the time of
+// the confirmation, so that an operator notices when backups stop.
 func (c *Client) ConfirmBackup(ctx context.Context) error {
 	_, err := c.do(ctx, call{effect: once, method: http.MethodPost, path: clusterPath + "/backup/confirm", read: noBody(http.StatusNoContent)})
 	return err

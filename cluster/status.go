@@ -68,6 +68,9 @@ func (n *Node) Notes() map[string]string {
 	return notes
 }
 
+// DiskReserve returns the disk space that must stay free for this node to accept sends.
+func (n *Node) DiskReserve() uint64 { return n.disk.ReservedBytes() }
+
 var (
 	errNoLeader   = errors.New("no leader is known: the cluster has lost its quorum or is electing a leader")
 	errRejected   = errors.New("another member rejects this process as a stale copy or a clone, and the cluster may be running without it: see this node's log")

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -33,6 +34,7 @@ func backup(c *request) *problem {
 		return unreadable(err)
 	}
 	c.set(echo.HeaderContentType, typePayload)
+	c.set("Spooler-Disk-Reserve", strconv.FormatUint(c.s.cluster.DiskReserve(), 10))
 	c.respond(http.StatusOK)
 	if c.r.Method == http.MethodHead {
 		return nil
@@ -54,6 +56,7 @@ func confirmBackup(c *request) *problem {
 		return p
 	}
 	c.s.metrics.backupTime.SetToCurrentTime()
+	c.s.cluster.ConfirmBackup()
 	c.respond(http.StatusNoContent)
 	return nil
 }

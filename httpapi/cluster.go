@@ -25,6 +25,10 @@ type Cluster interface {
 	// Backup returns the state of the whole cluster, including every change that was acknowledged earlier. The
 	// cluster keeps serving requests while the caller writes the backup.
 	Backup(ctx context.Context) (io.WriterTo, error)
+	// ConfirmBackup records that a backup was stored just now.
+	ConfirmBackup()
+	// DiskReserve returns the disk space that must stay free for this node to accept sends.
+	DiskReserve() uint64
 	// FinishUpgrade makes a held upgrade permanent, and returns the log version that the cluster has adopted.
 	FinishUpgrade(ctx context.Context) (fsm.Version, error)
 	// Missing returns the members that this node has not heard from recently.
@@ -49,6 +53,8 @@ type ClusterOverview struct {
 	MayFail   int           `json:"mayFail"`
 	Warnings  []string      `json:"warnings,omitempty"`
 	Nodes     []ClusterNode `json:"nodes"`
+
+	BackupAgeMs int64 `json:"backupAgeMs,omitempty"` // -1 if no backup was confirmed, and 0 if the node keeps no record
 }
 
 // ClusterNode describes one node of a cluster. Unknown values are omitted.

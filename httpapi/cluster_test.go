@@ -164,4 +164,8 @@ func TestReadyNamesMissingNodes(t *testing.T) {
 	}
 }
 
+func (f *fakeCluster) ConfirmBackup() {}
+
+func (f *fakeCluster) DiskReserve() uint64 { return 1 << 30 }
+
 func (f *fakeCluster) FinishUpgrade(context.Context) (fsm.Version, error) { return 31, f.err }

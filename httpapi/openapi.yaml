@@ -2378,7 +2378,12 @@ paths:
       responses:
         "200":
           description: The backup.
-          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" } }
+          headers:
+            X-Request-Id: { $ref: "#/components/headers/RequestId" }
+            Spooler-Leader: { $ref: "#/components/headers/Leader" }
+            Spooler-Disk-Reserve:
+              description: The bytes that must stay free on the responding node's disk. A backup that shares a node's disk must leave them.
+              schema: { type: integer, format: int64, minimum: 0 }
           content:
             application/octet-stream:
               schema: { type: string, format: binary }
@@ -2396,7 +2401,7 @@ paths:
       summary: Report that a backup is stored.
       description: |
         Requires the scope `backup` or `admin`. The request has no body. The node reports its time in the metric
-        spoolraft_backup_confirmed_timestamp_seconds, from which an alert tells that backups have stopped.
+        spoolraft_backup_confirmed_timestamp_seconds, from which an alert tells that backups have stopped. The cluster's status shows its age.
       responses:
         "204":
           description: The time was recorded.
@@ -4448,6 +4453,7 @@ components:
         mayFail: { type: integer, format: int64, minimum: 0, description: How many more voters can fail without losing quorum. }
         warnings: { type: array, items: { type: string }, description: "Problems that need an operator's attention, as sentences. Absent if there are none." }
         nodes: { type: array, items: { $ref: "#/components/schemas/ClusterNode" } }
+        backupAgeMs: { type: integer, format: int64, minimum: -1, description: "The time since the last confirmed backup, or -1 if there is none. A development server omits it." }
     ClusterNode:
       description: For an unreachable node, unknown fields are absent.
       type: object

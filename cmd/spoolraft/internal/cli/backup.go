@@ -42,6 +42,11 @@ once its checksums match. The next backup replaces a .part file left by a killed
 
 Given a directory, the command names the file after the current time. --keep removes older
 backups, and --every repeats the backup until the command is stopped, even after a failure.
+It begins when the newest backup in the directory is that old, so a restart adds none.
+
+A node may use the same disk, so a backup leaves twice a node's disk reserve free. That is
+2 GiB or more, but at most half the disk. With --keep, older backups give way for that, except
+for the newest. Otherwise the backup fails.
 
 Given -, a named pipe or a device, the command streams the backup and prints its summary to
 standard error. A failed stream is incomplete, so check the exit code (in Bash: set -o pipefail).
@@ -82,7 +87,7 @@ Exit codes: 0 if the backup was saved; 1 or 4 if it was not, and no file is left
 		defer stop()
 		c.SetContext(ctx)
 		if !dir {
-			return r.backUp(c, api, args[0]+partSuffix, args[0])
+			return r.backUp(c, api, r.roomIn(c, filepath.Dir(args[0]), false), args[0]+partSuffix, args[0])
 		}
 		return r.backUpInto(c, api, args[0], f)
 	}
@@ -97,17 +102,33 @@ Exit codes: 0 if the backup was saved; 1 or 4 if it was not, and no file is left
 	return c
 }
 
-// retryBackupAfter is the longest wait before a failed scheduled backup is retried.
-const retryBackupAfter = time.Minute
+const (
+	// retryBackupAfter is the longest wait before a failed scheduled backup is retried, unless it has lacked room.
+	retryBackupAfter = time.Minute
+	// checkRoomEvery is how often scheduled backups give way to a node's growing data.
+	checkRoomEvery = 5 * time.Second
+)
+
+func (r *remote) roomIn(c *cobra.Command, dir string, mayRemove bool) backupRoom {
+	return backupRoom{dir: dir, reserve: r.answer.diskReserve.Load, mayRemove: mayRemove, notes: c.ErrOrStderr()}
+}
 
 // backUpInto writes a backup into dir. If f.every is set, it keeps writing backups at that interval.
 func (r *remote) backUpInto(c *cobra.Command, api *client.Client, dir string, f backupFlags) error {
-	ctx := c.Context()
+	ctx, every := c.Context(), time.Duration(f.every)
+	room := r.roomIn(c, dir, f.keep > 0)
+	wait := untilDue(dir, every, time.Now())
+	if wait > 0 {
+		term.Notef(c.ErrOrStderr(), "%s has a recent backup, so the next backup starts in %v", dir, wait.Round(time.Second))
+	}
 	for {
-		wait := time.Duration(f.every)
+		if wait > 0 && !keepRoomFor(ctx, wait, room) {
+			return nil
+		}
+		wait = every
 		name := time.Now().UTC().Format(backupName)
-		err := r.backUp(c, api, filepath.Join(dir, "spoolraft"+partSuffix), filepath.Join(dir, name))
-		if err != nil && !errors.As(err, new(exit.Unfinished)) {
+		err := r.backUp(c, api, room, filepath.Join(dir, "spoolraft"+partSuffix), filepath.Join(dir, name))
+		if err != nil && !errors.As(err, new(exit.Unfinished)) && !errors.Is(err, errNoRoom) {
 			wait = min(wait, retryBackupAfter)
 		} else if err == nil && f.keep > 0 {
 			err = prune(dir, name, f.keep)
@@ -123,10 +144,20 @@ func (r *remote) backUpInto(c *cobra.Command, api *client.Client, dir string, f 
 		case err != nil:
 			fmt.Fprintf(c.ErrOrStderr(), "spoolraft: %s; the next backup starts in %v\n", term.OneLine(err), wait)
 		}
+	}
+}
+
+// keepRoomFor waits, and meanwhile removes backups if the disk fills. It reports false if ctx ends first.
+func keepRoomFor(ctx context.Context, wait time.Duration, room backupRoom) bool {
+	due, check := time.After(wait), time.Tick(checkRoomEvery)
+	for {
 		select {
-		case <-time.After(wait):
+		case <-check:
+			_ = room.makeFor(0) // The next backup reports a lack of room.
+		case <-due:
+			return true
 		case <-ctx.Done():
-			return nil
+			return false
 		}
 	}
 }
@@ -146,11 +177,11 @@ func isBackupName(name string) bool {
 // backup that was just written (the parameter "made"), even if the clock was set back and that backup
 // looks old. prune ignores files whose names the backup command did not generate.
 func prune(dir, made string, keep int) error {
-	entries, err := os.ReadDir(dir) // ReadDir sorts by name, which is also chronological order.
+	entries, err := backupsIn(dir)
 	if err != nil {
 		return exit.Partly(err, "the backup was saved, but older backups could not be listed")
 	}
-	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return !isBackupName(e.Name()) || e.Name() == made })
+	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return e.Name() == made })
 	for _, e := range entries[:max(0, len(entries)-(keep-1))] {
 		err = errors.Join(err, os.Remove(filepath.Join(dir, e.Name())))
 	}
@@ -158,8 +189,8 @@ func prune(dir, made string, keep int) error {
 }
 
 // backUp makes one backup and prints a summary of its contents.
-func (r *remote) backUp(c *cobra.Command, api *client.Client, part, path string) error {
-	s, lost, err := download(c.Context(), api, time.Duration(r.timeout), part, path, c.ErrOrStderr())
+func (r *remote) backUp(c *cobra.Command, api *client.Client, room backupRoom, part, path string) error {
+	s, lost, err := download(c.Context(), api, time.Duration(r.timeout), room, part, path, c.ErrOrStderr())
 	if err != nil {
 		return err
 	}
@@ -189,7 +220,7 @@ func (e missingPayloads) Unwrap() error { return e.Unfinished }
 // download writes a backup to the temporary file named by the parameter part. Once the file is complete
 // and fsynced, download renames it to path. The timeout limits each pause in the stream, not the whole
 // download.
-func download(ctx context.Context, api *client.Client, timeout time.Duration, part, path string, progress io.Writer) (s snapshot.Summary, lost snapshot.Losses, err error) {
+func download(ctx context.Context, api *client.Client, timeout time.Duration, room backupRoom, part, path string, progress io.Writer) (s snapshot.Summary, lost snapshot.Losses, err error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	body, err := api.Backup(ctx)
@@ -208,7 +239,7 @@ func download(ctx context.Context, api *client.Client, timeout time.Duration, pa
 			err = exit.Failure{Err: fmt.Errorf("no backup was made: %w", errors.Join(err, durable.Remove(file, name)))}
 		}
 	}()
-	if s, lost, err = snapshot.Scan(io.TeeReader(&patient{body, timeout, stop}, &meter{w: file, progress: progress, reported: time.Now()}), nil); err != nil {
+	if s, lost, err = snapshot.Scan(io.TeeReader(&patient{body, timeout, stop}, &meter{w: &roomWriter{w: file, room: room}, progress: progress, reported: time.Now()}), nil); err != nil {
 		return s, lost, err
 	}
 	if err = file.Sync(); err != nil {

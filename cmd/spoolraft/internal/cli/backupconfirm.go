@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -19,8 +18,8 @@ func backupConfirmCommand() *cobra.Command {
 		Use:   "confirm [DIR]",
 		Short: "Tell the cluster that a backup is safely stored",
 		Long: `Tell the cluster that a backup is safely stored. Run this as the last step of a backup job,
-after the upload. The alert SpoolraftBackupOld fires if no backup is confirmed for a day.
-backup --every confirms its own backups.
+after the upload. cluster status and the alert SpoolraftBackupOld warn if no backup is
+confirmed for a day. backup --every confirms its own backups.
 
 Given a directory, the command fails instead if the newest backup there is damaged or lacks payloads.`,
 		Example: `  spoolraft backup /mnt/backups --keep 28 && spoolraft backup confirm`,
@@ -38,11 +37,10 @@ Given a directory, the command fails instead if the newest backup there is damag
 
 // checkNewestBackup returns an error if the newest backup in a directory lacks the payload of any message.
 func checkNewestBackup(dir string) error {
-	entries, err := os.ReadDir(dir) // ReadDir sorts by name, which is also chronological order.
+	entries, err := backupsIn(dir)
 	if err != nil {
 		return err
 	}
-	entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool { return !isBackupName(e.Name()) })
 	if len(entries) == 0 {
 		return fmt.Errorf("spoolraft backup has not written a backup into %s", dir)
 	}

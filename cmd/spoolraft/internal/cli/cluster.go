@@ -49,9 +49,10 @@ func clusterStatusCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "status",
 		Short: "Show the nodes and how many more can fail",
-		Long: `Show the nodes and how many more can fail. LAG is the number of log entries by which a
-node trails the leader. CLOCK is how far its clock is ahead of the leader's. Of several
---api addresses, the command prefers one whose node has a leader.
+		Long: `Show the nodes, how many more can fail, and the age of the last confirmed backup.
+LAG is the number of log entries by which a node trails the leader. CLOCK is how far its
+clock is ahead of the leader's. Of several --api addresses, the command prefers one whose
+node has a leader.
 
 The exit code is 0 if a quorum of the voters is healthy and writes are not stalled, and 1
 otherwise. With --wait, it is 0 as soon as every node is healthy and no broken link or
@@ -189,6 +190,9 @@ func printCluster(c *cobra.Command, o client.Cluster) error {
 	for _, w := range o.Warnings {
 		fmt.Fprintln(out, "Warning: "+w+".")
 	}
+	if o.BackupAgeMs != 0 {
+		fmt.Fprintln(out, describeBackup(time.Duration(o.BackupAgeMs)*time.Millisecond))
+	}
 	rows := [][]string{{"NODE", "ROLE", "STATE", "LAG", "APPLIED", "CLOCK", "VERSION", "API", "PEER", "INSTANCE", "MEMORY", "DISK"}}
 	for _, n := range o.Nodes {
 		row := []string{n.Name, n.Role, stateOf(n), "-", "-", "-", term.OrDash(n.Version), term.OrDash(n.APIAddress), term.OrDash(n.PeerAddress), n.Instance, share(n.MemoryUsedBytes, n.MemoryBytes), share(n.DiskBytes-n.DiskFreeBytes, n.DiskBytes)}
@@ -199,6 +203,20 @@ func printCluster(c *cobra.Command, o client.Cluster) error {
 		rows = append(rows, row)
 	}
 	return table(out, rows)
+}
+
+// maxBackupAge is the age beyond which backups seem to have stopped. The alert SpoolraftBackupOld has the same limit.
+const maxBackupAge = 24 * time.Hour
+
+// describeBackup describes the last confirmed backup. A negative age means that there is none.
+func describeBackup(age time.Duration) string {
+	switch {
+	case age < 0:
+		return "No backup has been confirmed."
+	case age > maxBackupAge:
+		return fmt.Sprintf("Warning: the last backup was confirmed %v ago, so check the job that takes them.", age.Round(time.Second))
+	}
+	return fmt.Sprintf("The last backup was confirmed %v ago.", age.Round(time.Second))
 }
 
 // share formats usage as a percentage of the total.

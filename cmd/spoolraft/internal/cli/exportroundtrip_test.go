@@ -219,3 +219,5 @@ func TestOnlyAnAdministratorImportsAProvenance(t *testing.T) {
 		t.Errorf("%d messages are stored", n)
 	}
 }
+
+func (onlyBackups) DiskReserve() uint64 { return 0 }

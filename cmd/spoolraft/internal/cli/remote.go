@@ -11,6 +11,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -195,6 +196,8 @@ type responseRecorder struct {
 	uninformed atomic.Pointer[string]
 	// sqsOmitted is set if a response had a message of which SQS consumers see more.
 	sqsOmitted atomic.Bool
+	// diskReserve is the disk reserve of the node that has sent the last backup.
+	diskReserve atomic.Uint64
 
 	trusting *trustingTransport // replaces the shared transport if the saved context (see "spoolraft context") has its own CAs
 }
@@ -225,6 +228,9 @@ func (a *responseRecorder) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	if nodes := res.Header.Get("Spooler-Uninformed-Nodes"); nodes != "" {
 		a.uninformed.Store(&nodes)
+	}
+	if reserve, err := strconv.ParseUint(res.Header.Get("Spooler-Disk-Reserve"), 10, 64); err == nil {
+		a.diskReserve.Store(reserve)
 	}
 	if res.Header.Get("Spooler-Sqs-Omitted") != "" {
 		a.sqsOmitted.Store(true)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/spoolraft/spoolraft/channel/host"
 	"github.com/spoolraft/spoolraft/cluster"
@@ -14,6 +15,7 @@ import (
 type administration struct {
 	*cluster.Node
 	channels *host.Host
+	backup   *lastBackup // nil for a development node
 }
 
 // Overview implements httpapi.Cluster.
@@ -26,7 +28,17 @@ func (a administration) Overview(ctx context.Context) httpapi.ClusterOverview {
 	for i, m := range o.Members {
 		out.Nodes[i] = httpapi.ClusterNode(m)
 	}
+	if a.backup != nil {
+		out.BackupAgeMs = a.backup.ageMs(decodeReports(a.Notes()), time.Now())
+	}
 	return out
+}
+
+// ConfirmBackup implements httpapi.Cluster.
+func (a administration) ConfirmBackup() {
+	if a.backup != nil {
+		a.backup.confirm()
+	}
 }
 
 // Remove implements httpapi.Cluster.

@@ -32,6 +32,7 @@ func shorten(hash digest) string { return hex.EncodeToString(hash[:6]) }
 // different versions exchange it as JSON, so its field names must not change.
 type fileReport struct {
 	Warnings     []string          `json:",omitempty"`
+	LastBackup   int64             `json:",omitempty"` // see [lastBackup]
 	Fingerprints map[string]string // a fingerprint of each key file, by the name of its flag
 }
 
@@ -40,17 +41,18 @@ type fileReport struct {
 type fileStatus struct {
 	node    string
 	secrets *secrets
+	backup  *lastBackup
 	encoded atomic.Pointer[string] // the latest fileReport
 
 	expiry, renewal, rejected, differs *prometheus.GaugeVec
 }
 
-func newFileStatus(node string, s *secrets) *fileStatus {
+func newFileStatus(node string, s *secrets, backup *lastBackup) *fileStatus {
 	gauge := func(name, help, label string) *prometheus.GaugeVec {
 		return prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: name, Help: help}, []string{label})
 	}
 	f := &fileStatus{
-		node: node, secrets: s,
+		node: node, secrets: s, backup: backup,
 		expiry:   gauge("spoolraft_certificate_expiry_timestamp_seconds", "The earliest expiry in a certificate chain of this node, in Unix seconds.", "certificate"),
 		renewal:  gauge("spoolraft_certificate_renewal_due", "1 while a certificate in a chain of this node expires soon, and 2 once that is imminent or past.", "certificate"),
 		rejected: gauge("spoolraft_file_rejected", "1 while this node cannot use the current contents of a key or certificate file.", "flag"),
@@ -73,7 +75,8 @@ func (f *fileStatus) note() string { return *f.encoded.Load() }
 // the key and certificate files are being reloaded.
 func (f *fileStatus) update(notes map[string]string) {
 	s := f.secrets
-	report := fileReport{Fingerprints: s.fingerprints}
+	reports := decodeReports(notes)
+	report := fileReport{Fingerprints: s.fingerprints, LastBackup: f.backup.learn(reports)}
 	for _, file := range s.files {
 		f.rejected.WithLabelValues(file.flag).Set(oneIf(file.failed != nil))
 		if file.failed != nil {
@@ -90,7 +93,6 @@ func (f *fileStatus) update(notes map[string]string) {
 	encoded, _ := json.Marshal(report) // Strings always encode.
 	f.encoded.Store(new(string(encoded)))
 
-	reports := decodeReports(notes)
 	reports[f.node] = report
 	for flag := range s.fingerprints {
 		f.differs.WithLabelValues(flag).Set(oneIf(len(groupByFingerprint(reports, flag)) > 1))

@@ -40,7 +40,7 @@ func TestFileStatus(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		nodes = append(nodes, newFileStatus(node, secrets))
+		nodes = append(nodes, newFileStatus(node, secrets, loadLastBackup(t.TempDir(), slog.Default())))
 	}
 	isSet := func(v *prometheus.GaugeVec, flag string) bool {
 		var m dto.Metric

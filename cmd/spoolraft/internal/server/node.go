@@ -64,6 +64,7 @@ type nodeConfig struct {
 	cluster  cluster.Config
 	api      httpapi.Config
 	injector *faults.Injector       // nil if fault injection is off
+	backup   *lastBackup            // nil for a development node
 	further  []prometheus.Collector // metrics in addition to the node's own
 	egress   host.Egress            // the servers that channels may connect to
 	dev      bool                   // whether this is a development node
@@ -104,7 +105,7 @@ func startNode(ctx context.Context, all nodeConfig, at ...apiListener) (*node, e
 	var scheduling context.Context
 	scheduling, n.stopSchedules = context.WithCancel(context.Background())
 	go schedules.Run(scheduling)
-	api.Broker, api.Cluster, api.Channels = n.broker, administration{member, n.channels}, n.channels
+	api.Broker, api.Cluster, api.Channels = n.broker, administration{member, n.channels, all.backup}, n.channels
 	api.Logger, api.Memory = programLog, config.Memory
 	handler, err := newAPI(api, slices.Concat(member.Collectors(), n.channels.Collectors(), schedules.Collectors(), refused.collectors(), all.further))
 	if err == nil {

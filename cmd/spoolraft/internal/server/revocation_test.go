@@ -82,7 +82,7 @@ func apiOf[N interface {
 	}
 	channels := host.Start(host.Config{Node: node, Open: true, Logger: discardLog})
 	t.Cleanup(func() { channels.Close(context.Background()) })
-	s, err := httpapi.New(httpapi.Config{Broker: node, Cluster: administration{member, channels}, Channels: channels, Keys: keys, SQS: &httpapi.SQSConfig{}})
+	s, err := httpapi.New(httpapi.Config{Broker: node, Cluster: administration{Node: member, channels: channels}, Channels: channels, Keys: keys, SQS: &httpapi.SQSConfig{}})
 	if err != nil {
 		t.Fatal(err)
 	}

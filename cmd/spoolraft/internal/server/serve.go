@@ -145,9 +145,10 @@ func serve(ctx context.Context, config Config, stderr io.Writer) error {
 	logger.Info("memory budget set", "limit", limit.Size, "from", limit.From)
 	member := config.cluster(secrets, logger)
 	member.Gossip.Listen = gossipListen
-	files := newFileStatus(config.NodeID, secrets)
+	backup := loadLastBackup(config.Data, logger)
+	files := newFileStatus(config.NodeID, secrets, backup)
 	member.Memory, member.Note = budget.Start(limit), files.note
-	n, err := startNode(ctx, nodeConfig{cluster: member, api: api, injector: injector, queues: queues, egress: config.Egress, further: files.collectors()}, apiListeners...)
+	n, err := startNode(ctx, nodeConfig{cluster: member, api: api, injector: injector, backup: backup, queues: queues, egress: config.Egress, further: files.collectors()}, apiListeners...)
 	if err != nil {
 		return exitError(err)
 	}

@@ -217,8 +217,10 @@ upgrades) ## Upgrades from the latest release through every mix of old and new n
   long_test . ./cmd/spoolraft -run TestUpgrade -every-mix "$@"
   long_test . ./test/operations -run 'TestSafeguardsComeLater|TestOutsideCertificates' "$@"
   ;;
-runbooks) ## The systemd runbooks in long random sequences
-  long_test . ./test/operations -run TestSequences -seed "$(date +%s)" -sequences 6 -rounds 3 -parallel 3 "$@" ;;
+runbooks) ## The runbooks under systemd, in long random sequences and after an operator's mistakes
+  long_test . ./test/operations -run TestSequences -seed "$(date +%s)" -sequences 6 -rounds 3 -parallel 3 "$@"
+  long_test . ./test/operations -run TestOrdinaryMistakes "$@"
+  ;;
 mistakes) ## The cases of "faults test" and "faults test-consumer" that need further clusters
   long_test . ./cmd/spoolraft -run 'TestFaultsTestKillsTheProducersNode|TestFaultsTestRemovesTheQuorum|TestConsumerTestNamesEachMistake' "$@" ;;
 histories) ## Longer histories of two clusters that meet

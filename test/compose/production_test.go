@@ -32,6 +32,7 @@ import (
 const (
 	productionPage = "../../docs/operations/compose.md"
 	releasedImage  = "spoolraft:released"
+	brokenImage    = "spoolraft:broken"
 
 	// These variables give the binaries to the test's second process, which has no network to download modules with.
 	currentBinary  = "TEST_CURRENT_BINARY"
@@ -50,6 +51,7 @@ func TestProduction(t *testing.T) {
 	t.Run("page", testPage)
 	t.Run("defaults", testDefaults)
 	t.Run("faults", testFaults)
+	t.Run("mistakes", testMistakes)
 }
 
 // runInNamespaces runs the test again in a process with its own network, whose end also ends every machine.
@@ -94,11 +96,26 @@ func fromPage(t *testing.T, pattern string) (found []string) {
 // currentImage returns the name that the page gives to the image of this source.
 func currentImage(t *testing.T) string { return fromPage(t, `image IMAGE=(\S+)`)[0] }
 
-// operate runs a script on the operator's computer, with the functions that the page defines.
+// operate runs a script on the operator's computer, with the functions that the page loads. Its function
+// compose runs Compose on a machine.
 func (s *site) operate(format string, args ...any) string {
 	s.t.Helper()
-	functions := strings.Join(fromPage(s.t, `(?m)^\$ (\w+\(\) \{.*)$`), "\n")
-	return s.run("%s\n%s", functions, fmt.Sprintf(format, args...))
+	return s.run("%s; compose() { _compose \"$@\"; }\n%s", fromPage(s.t, `\$ (source \S+);`)[0], fmt.Sprintf(format, args...))
+}
+
+// makeMistake runs a function of the mistakes that the tests of systemd make too.
+func (s *site) makeMistake(name string) {
+	s.t.Helper()
+	const script = "set +e; source $REPO/test/operations/testdata/machines/mistakes.sh; NETWORK=10.0.1. NEW=%s BROKEN=%s; %s; true"
+	if wrong := s.operate(script, currentImage(s.t), brokenImage, name); wrong != "" {
+		s.t.Fatalf("%s:\n%s", name, wrong)
+	}
+}
+
+// backUpOften gives n3 a backup every two seconds.
+func (s *site) backUpOften() {
+	s.t.Helper()
+	s.operate(`echo 'services: {backup: {command: [backup, /backups/n3, --every, 2s, --keep, "8"]}}' > prod/compose/n3/compose.override.yaml; upgrade n3`)
 }
 
 // testPage follows the page as it is typed, and then examines the machines.
@@ -124,10 +141,13 @@ func testPage(t *testing.T) {
 	s.operate("for n in n1 n2 n3; do compose $n down --volumes; done; install_all; healthy")
 	s.checkOrder()
 
+	s.backUpOften()
 	for _, step := range []string{"add", "use", "finish"} {
-		s.machines["n3"].awaitNewBackup(func() { // The backups restart with the new CAs.
-			s.operate("spoolraft cluster prepare prod --new-ca %s; install_all; sleep 3", step) // The runbook has this pause.
-		})
+		s.operate("spoolraft cluster prepare prod --new-ca %s; install_all; sleep 3", step) // The runbook has this pause.
+		s.machines["n3"].awaitAnotherBackup()                                               // The backups restart with the new CAs.
+	}
+	if status := s.run("spoolraft cluster status"); !strings.Contains(status, "The last backup was confirmed") {
+		t.Errorf("the status lacks the backup:\n%s", status)
 	}
 	s.operate("healthy")
 	s.checkOrder()
@@ -294,22 +314,47 @@ func testFaults(t *testing.T) {
 
 	s.renewCertificates()
 	survived("a renewal of the certificates")
+	load.account(func(string) bool { return false })
+}
 
-	// Shorten the schedule, and wait for a backup that begins after these sends.
-	s.operate(`echo 'services: {backup: {command: [backup, /backups/n3, --every, 2s, --keep, "8"]}}' > prod/compose/n3/compose.override.yaml; install_node n3`)
+// testMistakes makes an operator's ordinary mistakes under traffic, and then pastes the restore from its page.
+func testMistakes(t *testing.T) {
+	s := newSite(t, os.Getenv(currentBinary))
+	parts.RunPage(t, s.shell(), productionPage, 10, strings.NewReplacer())
+	if t.Failed() {
+		return
+	}
+	for _, name := range services {
+		s.machines[name].run(`printf 'FROM %s\nCMD ["no-such-command"]\n' | docker build --tag %s -`, currentImage(t), brokenImage)
+	}
+	load := s.startTraffic()
+	survive := func(mistake string) {
+		t.Helper()
+		s.makeMistake(mistake + "; succeeds healthy")
+		load.awaitProgress()
+		t.Logf("%5d sends after %s", len(load.acknowledged()), mistake)
+	}
+	first := s.machines["n1"].awaitNewBackup("")
+	for _, mistake := range parts.OrdinaryMistakes {
+		survive(mistake)
+	}
+	if backups := s.machines["n1"].run("ls /var/backups/spoolraft/n1/*"); backups != first {
+		t.Errorf("after its restarts, n1 has the backups\n%s", backups)
+	}
+
+	s.backUpOften()
 	inBackup := load.acknowledged()
-	s.machines["n3"].awaitNewBackup(func() {}) // This one may have begun earlier.
-	backup := s.machines["n3"].awaitNewBackup(func() {})
-	s.run("scp -p root@n3:%s cluster.backup", backup)
+	s.machines["n3"].awaitAnotherBackup() // This one may have begun earlier.
+	s.run("scp -p root@n3:%s cluster.backup", s.machines["n3"].awaitAnotherBackup())
 	load.awaitProgress()
-	s.operate(`spoolraft backup verify cluster.backup; for n in n1 n2 n3; do compose $n stop node; done`)
+	s.makeMistake("restore_from_the_page")
 	beforeRestore := load.acknowledged()
-	s.operate(`compose n1 run --rm -T node restore - --force < cluster.backup; compose n1 start node
-		for n in n2 n3; do compose $n run --rm -T node cluster reset; compose $n start node; done
-		for n in n2 n3; do spoolraft cluster add $n; done`)
-	survived("a restore from the scheduled backup")
-
+	s.operate("healthy")
+	load.awaitProgress()
 	load.account(func(key string) bool { return inBackup[key] == "" && beforeRestore[key] != "" })
+
+	s.makeMistake("lose_the_directory")
+	s.checkOrder()
 }
 
 // versions returns the different versions that the nodes run.
@@ -325,7 +370,7 @@ func (s *site) versions() (all []string) {
 // changeImage upgrades or rolls back.
 func (s *site) changeImage(image string) {
 	s.t.Helper()
-	s.operate("spoolraft cluster prepare prod --compose %s; healthy; upgrade n1 n2 n3", image)
+	s.operate("use_release %s; upgrade", image)
 }
 
 // rebootWithout cuts the power, and attaches a part only after the node has failed without it.
@@ -371,16 +416,22 @@ func (s *site) renewCertificates() {
 	}
 }
 
-// awaitNewBackup returns the path of a backup that the machine finishes after cause has begun.
-func (m *machine) awaitNewBackup(cause func()) (path string) {
+func (m *machine) newestBackup() string {
 	m.site.t.Helper()
-	newest := func() string {
-		return m.run("find /var/backups/spoolraft/%s -name '*.backup' | sort | tail -n 1", m.name)
-	}
-	before := newest()
-	cause()
+	return m.run("find /var/backups/spoolraft/%s -name '*.backup' | sort | tail -n 1", m.name)
+}
+
+// awaitAnotherBackup returns the path of a backup that the machine finishes from now on.
+func (m *machine) awaitAnotherBackup() string {
+	m.site.t.Helper()
+	return m.awaitNewBackup(m.newestBackup())
+}
+
+// awaitNewBackup returns the path of the machine's newest backup, once that is not the given one.
+func (m *machine) awaitNewBackup(before string) (path string) {
+	m.site.t.Helper()
 	await.UntilState(m.site.t, "a backup on "+m.name, func() (bool, string) {
-		path = newest()
+		path = m.newestBackup()
 		return path != before, path
 	})
 	return path

@@ -15,13 +15,13 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// TestRecoveryPage pastes the Compose steps of the recovery page, and also the restore with half a backup.
+// TestRecoveryPage pastes the steps that recover the development cluster, and also the restore with half a backup.
 // No step may recreate a container, which would lose the variables that the cluster was started with.
 func TestRecoveryPage(t *testing.T) {
 	p := newProject(t)
 	p.mustRun("make", "image", "IMAGE="+p.name+":test")
 	file, fileErr := os.ReadFile("../../docker-compose.yml")
-	manual, manualErr := os.ReadFile("../../docs/operations/recovery.md")
+	manual, manualErr := os.ReadFile("../../docs/guides/compose-recovery.md")
 	if err := errors.Join(fileErr, manualErr); err != nil {
 		t.Fatal(err)
 	}

@@ -11,10 +11,10 @@ import (
 // This file finds the commands of a runbook for TestSequences.
 
 const (
-	loadFunctions = "Maintain a cluster under systemd"
+	loadFunctions = "Load the functions"
 	replaceNode   = "Replace a node"
-	fromSurvivor  = "From a surviving node, under systemd"
-	fromBackup    = "From a backup, under systemd"
+	fromSurvivor  = "From a surviving node"
+	fromBackup    = "From a backup"
 	oldData       = "Old data"
 	undo          = "Undo a reset or a restore"
 
@@ -24,15 +24,15 @@ const (
 
 // sections maps the tasks of maintenance to their places in the manual.
 var sections = map[string]struct{ page, heading string }{
-	loadFunctions:            {"systemd.md", "Maintain the cluster"},
-	"Add a node":             {"membership.md", "Add a node under systemd"},
-	"Remove a node":          {"membership.md", "Remove a node under systemd"},
+	loadFunctions:            {"maintenance.md", "Maintain a cluster"},
+	"Add a node":             {"membership.md", "Add a prepared node"},
+	"Remove a node":          {"membership.md", "Remove a prepared node"},
 	"Renew the certificates": {"tls.md", "Renew certificates"},
 	"Change the CA":          {"tls.md", "Change the CA"},
 	"Add the safeguards":     {"tls.md", "Add the safeguards"},
-	"Upgrade":                {"upgrades.md", "Upgrade under systemd"},
-	"Roll back":              {"upgrades.md", "Roll back under systemd"},
-	"Finish the upgrade":     {"upgrades.md", "Finish under systemd"},
+	"Upgrade":                {"upgrades.md", "Upgrade a prepared cluster"},
+	"Roll back":              {"upgrades.md", "Roll it back"},
+	"Finish the upgrade":     {"upgrades.md", "Finish it"},
 	"Go back by a restore":   {"upgrades.md", "Go back by a restore"},
 }
 
@@ -40,17 +40,16 @@ var sections = map[string]struct{ page, heading string }{
 // names its command by the end of its last line.
 var omitted = []struct{ page, heading, command, output string }{
 	{"recovery.md", "Replace a node", "cluster add $NODE", "...\nStart the node to let it join the cluster.\nn... votes. ..."},
-	{"recovery.md", "From a surviving node, under systemd", "done)", "...\nThe cluster ... was created in ...\n..."},
-	{"recovery.md", "From a backup, under systemd", "done)", "cluster.backup is whole: ...\nRestored from ...\n..."},
-	{"recovery.md", "Undo a reset or a restore", "start spoolraft'", "n... was reinstated. ..."},
+	{"recovery.md", "From a surviving node", "done)", "...\nThe cluster ... was created in ...\n..."},
+	{"recovery.md", "From a backup", "done)", "cluster.backup is whole: ...\nRestored from ...\n..."},
+	{"recovery.md", "Undo a reset or a restore", "start_node $NODE", "n... was reinstated. ..."},
 	{"recovery.md", "Old data", "done", "Deleted ...\n..."},
 	{"split-brain.md", "2. Save the other side", "--api $OTHER", "other.backup: cluster ..."},
 	{"split-brain.md", "3. Stop it, and reset it", "done)", "other.backup is whole: ...\n...\nn... votes. ..."},
 	{"split-brain.md", "4. Bring its messages back", "--from other.backup", "The source holds cluster ...\n..."},
-	{"membership.md", "Add a node under systemd", "cluster add $N", "...\nn... votes. ..."},
-	{"membership.md", "Remove a node under systemd", "install_all", "n... was removed...\n..."},
-	{"upgrades.md", "Finish under systemd", "finish-upgrade", "The upgrade is finished. ..."},
-	{"upgrades.md", "Go back by a restore", "before-upgrade.backup)", "before-upgrade.backup is whole: ..."},
+	{"membership.md", "Add a prepared node", "cluster add $N", "...\nn... votes. ..."},
+	{"membership.md", "Remove a prepared node", "install_all", "n... was removed...\n..."},
+	{"upgrades.md", "Finish it", "finish-upgrade", "The upgrade is finished. ..."},
 	{"upgrades.md", "Go back by a restore", "echo reset", "...\nreset"},
 	{"upgrades.md", "Go back by a restore", "echo restored", "Restored from ...\n...\nrestored"},
 	{"upgrades.md", "Go back by a restore", "echo joined", "...\njoined"},
@@ -74,13 +73,13 @@ func (s *sequence) withOutput(page, heading, section string) string {
 func TestOmittedOutputHasItsCommand(t *testing.T) {
 	s := &sequence{t: t}
 	for _, o := range omitted {
-		s.blocks(root, o.page, o.heading, "console(?: systemd)?")
+		s.blocks(root, o.page, o.heading, "console(?: cluster)?")
 	}
 }
 
 // runbook returns the commands for a task of maintenance.
 func (s *sequence) runbook(heading string) string {
-	return s.examples(root, sections[heading].page, sections[heading].heading, "console systemd")
+	return s.examples(root, sections[heading].page, sections[heading].heading, "console cluster")
 }
 
 // example returns the first console block under a heading.

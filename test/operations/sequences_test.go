@@ -44,15 +44,21 @@ func TestSequences(t *testing.T) {
 	}
 }
 
-// TestSafeguardsComeLater prepares a cluster without flags. Copying tls.crt must renew it, also after an
+// TestSafeguardsComeLater prepares a cluster with the latest release, and without flags. Copying tls.crt must renew it, also after an
 // upgrade, until the runbook has added the safeguards.
 func TestSafeguardsComeLater(t *testing.T) {
 	testtier.Need(t, testtier.Nightly, "restarts each node three times")
+	parts.NeedRelease(t)
 	t.Parallel()
-	s := &sequence{t: t}
+	s := &sequence{t: t, release: t.TempDir()}
+	_, err := parts.BuildRelease(s.release)
+	must(t, err)
 	s.simulate()
+	s.run("path=$PATH repo=$REPO PATH=$OLD:$PATH REPO=$OLD")
 	s.run("spoolraft cluster prepare prod n1=${NETWORK}1 n2=${NETWORK}2 n3=${NETWORK}3 > /dev/null; spoolraft context use prod")
-	s.script += s.example(root, "systemd.md", "2. Install and start the nodes") + s.runbook(loadFunctions)
+	s.script += s.example(s.release, "systemd.md", "2. Install and start the nodes")
+	s.run("PATH=$path REPO=$repo")
+	s.script += s.runbook(loadFunctions)
 	s.run("eventually well 3")
 	s.run("on n1 cat /etc/spoolraft/api/tls.key | cmp -s - prod/nodes/n1/.api/tls.key || echo there is no key for a load balancer")
 	s.follow("Upgrade", "n1")
@@ -90,7 +96,7 @@ func (s *sequence) play(binary string) {
 
 func (s *sequence) simulate() {
 	s.run("source $REPO/test/operations/testdata/machines/simulate.sh; source $REPO/test/operations/testdata/machines/checks.sh")
-	s.run("curl --version > /dev/null; OLD=%s NETWORK=%s", s.release, pageMachines) // Naming curl asks for it.
+	s.run("curl --version > /dev/null; NEW=$(dirname $(command -v spoolraft)) OLD=%s NETWORK=%s", s.release, pageMachines) // Naming curl asks for it.
 }
 
 func (s *sequence) draw(fromRelease bool) {
@@ -242,7 +248,7 @@ func (s *sequence) upgradeAndGoBack() {
 	s.run("spoolraft backup - > before-upgrade.backup")
 	before := slices.Clone(s.messages)
 	s.take(s.upgrade)
-	s.follow("Go back by a restore", shuffled(s, strings.Fields(s.except("n3")))[0]) // n3 has another data directory.
+	s.follow("Go back by a restore", s.anyNode())
 	s.messages, s.heldBack = before, s.anyNode()
 }
 
@@ -253,7 +259,7 @@ func (s *sequence) rollBack() {
 		s.follow("Roll back", s.heldBack)
 	case releases.Latest().LogVersion < uint8(fsm.LastVersion):
 		node := s.anyNode()
-		s.run("(PATH=$OLD:$PATH; install_node %s --upgrade); refuses %[1]s 'run the version that wrote it'", node)
+		s.run("(use_release $OLD; install_node %s --upgrade); refuses %[1]s 'run the version that wrote it'", node)
 		s.run("upgrade %s", node)
 	}
 }

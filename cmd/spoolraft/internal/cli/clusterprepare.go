@@ -42,9 +42,10 @@ The nodes create no cluster by themselves, even after they have all lost their d
 spoolraft cluster bootstrap on one of them, once. They serve clients with a TLS key that
 cannot join the cluster.
 
-With --compose, each node also gets a directory in DIR/compose. Copy that one to its machine,
-and run docker compose up -d in it. HOST must be an IP address of the machine.
-Later runs keep the --compose options, and rewrite these directories from DIR/nodes. See docs/operations/compose.md.
+With --compose, each node also gets a Compose project in DIR/compose. HOST must be an IP
+address of the machine. Later runs keep the --compose options, and rewrite the projects from
+DIR/nodes. The functions of deploy/cluster.sh install and operate both kinds of nodes. See
+docs/operations/maintenance.md.
 
 Run the command again to add or remove a node, or to issue new certificates, which are valid
 for a year. It updates the addresses in every node's files, so install them all again.
@@ -144,7 +145,7 @@ func notePrepared(w io.Writer, request prepare.Request, result prepare.Result) {
 		term.Notef(w, "these nodes serve clients with a TLS key that can join the cluster; --renew --separate-keys prevents that")
 	}
 	if result.LeavesData {
-		term.Notef(w, "these Compose files keep the data in a new place, where a node starts empty; if the cluster already runs, install one node at a time, and run spoolraft cluster add NAME after each")
+		term.Notef(w, "these Compose files keep the data in a new place, where a node starts empty; if the cluster already runs, apply them with upgrade, which waits until each node has copied the data")
 	}
 	needsDirectories := len(result.Added) > 0 || request.Compose.Data != "" || request.Compose.Backups != ""
 	for _, dir := range []string{result.Compose.Data, result.Compose.Backups} {
@@ -158,24 +159,19 @@ func notePrepared(w io.Writer, request prepare.Request, result prepare.Result) {
 func describePrepared(request prepare.Request, result prepare.Result) string {
 	var b strings.Builder
 	for _, change := range []struct {
-		nodes         []string
-		text, install string
+		nodes []string
+		text  string
 	}{
-		{result.Added, "Prepared %s in %s.", "Install each directory as /etc/spoolraft on its machine."},
-		{result.Renewed, "Renewed the certificates of %s in %s.", "Install each directory again."},
-		{request.Remove, "Removed %s from %s.", "Install the other directories again."},
+		{result.Added, "Prepared %s in %s.\n"},
+		{result.Renewed, "Renewed the certificates of %s in %s.\n"},
+		{request.Remove, "Removed %s from %s.\n"},
 	} {
-		if len(change.nodes) == 0 {
-			continue
+		if len(change.nodes) > 0 {
+			fmt.Fprintf(&b, change.text, strings.Join(change.nodes, ", "), filepath.Join(request.Dir, prepare.NodesDir))
 		}
-		fmt.Fprintf(&b, change.text, strings.Join(change.nodes, ", "), filepath.Join(request.Dir, prepare.NodesDir))
-		if !result.Compose.IsUsed() {
-			b.WriteString(" " + change.install)
-		}
-		b.WriteString("\n")
 	}
-	if result.Compose.IsUsed() {
-		fmt.Fprintf(&b, "Copy each directory in %s to its machine, and run docker compose up -d in it.\n", filepath.Join(request.Dir, prepare.ComposeDir))
+	if !result.IsForChart() {
+		b.WriteString("With deploy/cluster.sh, install_all copies the files, and upgrade applies new settings or a new release.\n")
 	}
 	return b.String() + afterCAStep[request.NewCA]
 }

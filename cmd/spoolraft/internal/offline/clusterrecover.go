@@ -90,7 +90,7 @@ func (f *recoverFlags) run(c *cobra.Command) error {
 		return notReplaced("the cluster was not recovered", err)
 	}
 	_, err = fmt.Fprintf(out, `
-%sThe cluster %s was created in %s. Start the node on it:
+%sThe cluster %s was created in %s. Start the node on it with start_node, or as you usually do:
 
   spoolraft serve --node-id %s --data %s ...
 

@@ -198,7 +198,7 @@ Exit codes: 0 if the backup was restored; 1 if it was not.`,
 			next = "It is an isolated copy, which contacts no other node and no outside system. Give it its own --http address."
 		}
 		_, err = fmt.Fprintf(c.OutOrStdout(), `Restored from %s.
-%sThe cluster %s was made in %s. Start its node:
+%sThe cluster %s was made in %s. Start its node with start_node, or as you usually do:
 
   spoolraft serve --node-id %s --data %s ...
 

@@ -104,6 +104,7 @@ docs: $(SITE)/venv/installed tools/site/node_modules/.package-lock.json ## Build
 
 manifest: ## Generate deploy/kubernetes.yaml from the chart; needs Helm
 	@mkdir -p out
+	cp deploy/monitoring/alerts.yml deploy/helm
 	helm=$$($(NEED) helm) && [ -n "$$helm" ] && HELM=$$helm tools/render-manifest.sh > out/kubernetes.yaml
 	mv out/kubernetes.yaml deploy/kubernetes.yaml
 

@@ -49,6 +49,8 @@ metadata:
   name: spoolraft
 spec:
   maxUnavailable: 1
+  # Without a quorum no pod is ready, and the default policy would block every drain.
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels: {app.kubernetes.io/name: spoolraft}
 ---
@@ -109,12 +111,13 @@ kind: StatefulSet
 metadata:
   name: spoolraft
   labels: {app.kubernetes.io/name: spoolraft}
-  annotations: {spoolraft/pod-checksum: "a6725cb3369ae2de"}
+  annotations: {spoolraft/pod-checksum: "d202785cdb0f97be"}
 spec:
   serviceName: spoolraft-nodes
   replicas: 3
   # No node becomes ready alone. Updates still replace one pod at a time.
   podManagementPolicy: Parallel
+  minReadySeconds: 90
   updateStrategy:
     type: RollingUpdate
     rollingUpdate: {partition: 0}
@@ -160,6 +163,7 @@ spec:
             - {name: SPOOLRAFT_JOIN, value: "spoolraft-nodes:7946"}
             - name: SPOOLRAFT_BOOTSTRAP
               valueFrom: {configMapKeyRef: {name: spoolraft-size, key: bootstrap}}
+            - {name: SPOOLRAFT_UPGRADE, value: manual}
             - name: SPOOLRAFT_EXPECT
               valueFrom: {configMapKeyRef: {name: spoolraft-size, key: nodes}}
             - {name: SPOOLRAFT_DATA, value: /data}

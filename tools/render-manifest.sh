@@ -9,5 +9,5 @@ cat <<'END'
 # "make manifest" generates this file from the chart in deploy/helm.
 END
 # Versions of Helm differ in their blank lines.
-manifest=$("${HELM:-helm}" template spoolraft helm --values helm/manifest-values.yaml --kube-version 1.30.0)
+manifest=$("${HELM:-helm}" template spoolraft helm --namespace default --values helm/manifest-values.yaml --kube-version 1.30.0)
 printf '%s\n' "$manifest" | sed '/^# Source: /d; /^$/d'

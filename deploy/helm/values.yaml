@@ -106,7 +106,11 @@ maintenance: false
 
 # With manual, you can roll an upgrade back until you run "spoolraft cluster finish-upgrade".
 # With auto, it becomes permanent as soon as every pod runs the new image.
-upgrade: auto
+upgrade: manual
+
+# A rolling update goes on only after the new pod has been ready for this long, so an image that
+# crashes soon stops at one pod. Before Kubernetes 1.34, updates of this chart ignore the value.
+minReadySeconds: 90
 
 # A rolling update leaves the pods with a lower number alone.
 partition: 0
@@ -133,6 +137,7 @@ monitoring:
   scrape: false
   alerts: false # The rules cover all clusters, so turn them on in one release only.
   labels: {} # the labels by which your Prometheus selects them
+  namespace: monitoring # that of Prometheus, which may scrape the pods despite networkPolicy.clients
 
 backup:
   # An rclone directory, such as s3:backups/prod, turns backups on. The secret NAME-backup

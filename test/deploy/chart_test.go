@@ -26,11 +26,11 @@ const chart = root + "/deploy/helm"
 // them.
 var variants = map[string][]string{
 	"default":     nil,
-	"five nodes":  {"replicas=5", "partition=1", "storage.size=1Ti", "storage.className=fast", "stopSeconds=300", "quotas.dataBytes=900000000000"},
+	"five nodes":  {"replicas=5", "partition=1", "minReadySeconds=0", "storage.size=1Ti", "storage.className=fast", "stopSeconds=300", "quotas.dataBytes=900000000000"},
 	"plain":       {"clientTLS=false", "sqs=false", "backup.to=s3:backups", "monitoring.scrape=true"},
 	"issuer":      {"issuer.name=nodes", "issuer.kind=ClusterIssuer", "issuer.clusterDomain=example.test"},
 	"maintenance": {"maintenance=true", "dataDirectory=/data/2", "backup.to=s3:backups"},
-	"monitored":   {"monitoring.scrape=true", "monitoring.alerts=true", "monitoring.labels.release=prometheus"},
+	"monitored":   {"monitoring.scrape=true", "monitoring.alerts=true", "monitoring.labels.release=prometheus", "monitoring.namespace=metrics"},
 	"declared":    declared,
 	"platform": {
 		"enabled=true", "fullnameOverride=queue", "holdSeconds=60", "skipChecks=true", "podLabels.team=shop", "podAnnotations.owner=shop",
@@ -78,6 +78,7 @@ type manifest struct {
 	size     corev1.ConfigMap
 	policy   networkingv1.NetworkPolicy
 	backup   batchv1.CronJob
+	budget   policyv1.PodDisruptionBudget
 	services map[string]corev1.Service
 	rules    map[string]any
 }
@@ -94,7 +95,7 @@ func decode(t *testing.T, text string) manifest {
 		}
 		var service corev1.Service
 		into, known := map[string]any{
-			"v1/ConfigMap": &m.size, "v1/Service": &service, "apps/v1/StatefulSet": &m.set, "policy/v1/PodDisruptionBudget": &policyv1.PodDisruptionBudget{},
+			"v1/ConfigMap": &m.size, "v1/Service": &service, "apps/v1/StatefulSet": &m.set, "policy/v1/PodDisruptionBudget": &m.budget,
 			"networking.k8s.io/v1/NetworkPolicy": &m.policy, "batch/v1/CronJob": &m.backup,
 			"monitoring.coreos.com/v1/PodMonitor": new(map[string]any), "monitoring.coreos.com/v1/PrometheusRule": &m.rules,
 		}[kind.APIVersion+"/"+kind.Kind]
@@ -118,6 +119,9 @@ func TestTheManifestIsGeneratedFromTheChart(t *testing.T) {
 }
 
 func TestTheChartHasEveryAlert(t *testing.T) {
+	if read(t, "helm/alerts.yml") != read(t, "monitoring/alerts.yml") {
+		t.Fatal("the chart's copy of the alerts is outdated: run make manifest")
+	}
 	var rules map[string]any
 	must(t, yaml.Unmarshal([]byte(read(t, "monitoring/alerts.yml")), &rules))
 	want, _ := yaml.Marshal(rules)
@@ -133,12 +137,50 @@ func TestScalingRestartsNoPod(t *testing.T) {
 }
 
 // An earlier image would refuse a flag, so the hold must be a variable.
-func TestUpgradesAreHeldOnRequest(t *testing.T) {
-	for values, want := range map[string]bool{"replicas=3": false, "upgrade=null": false, "upgrade=manual": true} {
+func TestUpgradesAreHeldByDefault(t *testing.T) {
+	for values, want := range map[string]bool{"replicas=3": true, "upgrade=null": true, "upgrade=auto": false} {
 		env := decode(t, render(t, values)).set.Spec.Template.Spec.Containers[0].Env
 		if slices.Contains(env, corev1.EnvVar{Name: "SPOOLRAFT_UPGRADE", Value: "manual"}) != want {
 			t.Errorf("with %s, the pods get %v", values, env)
 		}
+	}
+}
+
+func TestTheChartSurvivesABadImageAndADrain(t *testing.T) {
+	for values, want := range map[string]int32{"replicas=3": 90, "minReadySeconds=null": 90, "minReadySeconds=0": 0} {
+		m := decode(t, render(t, values))
+		if got := m.set.Spec.MinReadySeconds; got != want {
+			t.Errorf("with %s, an update waits for %d seconds", values, got)
+		}
+		if policy := m.budget.Spec.UnhealthyPodEvictionPolicy; policy == nil || *policy != policyv1.AlwaysAllow {
+			t.Errorf("with %s, unready pods block a drain", values)
+		}
+	}
+}
+
+func TestTheNetworkPolicyAdmitsPrometheusOnlyIfItScrapes(t *testing.T) {
+	const clients = "networkPolicy.clients[0].podSelector.matchLabels.team=shop"
+	isPrometheus := func(peer networkingv1.NetworkPolicyPeer) bool {
+		return peer.NamespaceSelector != nil && peer.NamespaceSelector.MatchLabels["kubernetes.io/metadata.name"] == "monitoring" &&
+			peer.PodSelector.MatchLabels["app.kubernetes.io/name"] == "prometheus"
+	}
+	for values, want := range map[string]bool{"monitoring.scrape=true": true, "monitoring.scrape=false": false} {
+		if peers := decode(t, render(t, clients, values)).policy.Spec.Ingress[0].From; slices.ContainsFunc(peers, isPrometheus) != want {
+			t.Errorf("with %s, the policy admits %v", values, peers)
+		}
+	}
+}
+
+func TestACopyOfTheChartTakesAnyNameAndNamespace(t *testing.T) {
+	copied := filepath.Join(t.TempDir(), "chart")
+	output(t, exec.Command("cp", "-R", chart, copied))
+	args := []string{"template", strings.Repeat("a", 50), copied, "--kube-version", "1.30.0", "--namespace", "shop"}
+	text := output(t, testtool.Command(t, testtool.Helm, append(args, setFlags("backup.to=s3:b", "monitoring.scrape=true", "monitoring.alerts=true")...)...))
+	if resources, placed := strings.Count(text, "\nkind: "), strings.Count(text, "\n  namespace: \"shop\"\n"); placed != resources {
+		t.Errorf("%d of %d resources have the namespace", placed, resources)
+	}
+	if name := decode(t, text).backup.Name; len(name) > 52 {
+		t.Errorf("Kubernetes rejects the CronJob %s", name)
 	}
 }
 

@@ -43,6 +43,13 @@ is named after it. An empty definition replaces no template, and only stands in 
 {app.kubernetes.io/name: {{ include "spoolraft.name" . }}}
 {{- end }}
 
+{{/* The namespace of a resource. The default one is left out, so that kubernetes.yaml fits any namespace. */}}
+{{- define "spoolraft.namespace" -}}
+{{- if ne .Release.Namespace "default" }}
+  namespace: {{ quote .Release.Namespace }}
+{{- end }}
+{{- end }}
+
 {{- define "spoolraft.image" -}}
 {{- if or (not (regexMatch ":[^/:]+$" .Values.image)) (hasSuffix ":latest" .Values.image) }}
 {{- fail "set image to your image with a fixed tag or a digest, such as registry.example.com/spoolraft:2" }}

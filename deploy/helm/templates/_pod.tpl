@@ -65,7 +65,7 @@ spec:
         - name: SPOOLRAFT_BOOTSTRAP
           valueFrom: {configMapKeyRef: {name: {{ $name }}-size, key: bootstrap}}
         {{- end }}
-        {{- if eq (default "auto" .Values.upgrade) "manual" }}
+        {{- if eq (default "manual" .Values.upgrade) "manual" }}
         - {name: SPOOLRAFT_UPGRADE, value: manual}
         {{- end }}
         - name: SPOOLRAFT_EXPECT

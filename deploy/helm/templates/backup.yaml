@@ -25,7 +25,9 @@ securityContext:
 apiVersion: batch/v1
 kind: CronJob
 metadata:
-  name: {{ $name }}-backup
+  {{- /* The name of a CronJob has at most 52 characters. */}}
+  name: {{ if le (len $name) 45 }}{{ $name }}{{ else }}{{ trunc 37 $name }}{{ sha256sum $name | trunc 8 }}{{ end }}-backup
+  {{- include "spoolraft.namespace" . }}
 spec:
   schedule: {{ quote .Values.backup.schedule }}
   suspend: {{ .Values.maintenance }}

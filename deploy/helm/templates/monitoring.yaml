@@ -4,6 +4,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
   name: {{ $name }}
+  {{- include "spoolraft.namespace" . }}
   labels: {{ toJson .Values.monitoring.labels }}
 spec:
   selector:
@@ -30,6 +31,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   name: {{ $name }}-missing
+  {{- include "spoolraft.namespace" . }}
   labels: {{ toJson .Values.monitoring.labels }}
 spec:
   groups:
@@ -49,6 +51,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   name: {{ $name }}
+  {{- include "spoolraft.namespace" . }}
   labels: {{ toJson .Values.monitoring.labels }}
 spec:
   {{- .Files.Get "alerts.yml" | nindent 2 }}

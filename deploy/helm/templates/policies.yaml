@@ -6,6 +6,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: {{ $name }}
+  {{- include "spoolraft.namespace" . }}
 spec:
   podSelector:
     matchLabels: {{ include "spoolraft.labels" . }}
@@ -18,6 +19,12 @@ spec:
       from:
         - podSelector:
             matchLabels: {app.kubernetes.io/name: {{ $name }}-backup}
+        {{- if $.Values.monitoring.scrape }}
+        - namespaceSelector:
+            matchLabels: {kubernetes.io/metadata.name: {{ $.Values.monitoring.namespace | default "monitoring" | quote }}}
+          podSelector:
+            matchLabels: {app.kubernetes.io/name: prometheus}
+        {{- end }}
         {{- toYaml . | nindent 8 }}
       {{- end }}
     - from:
@@ -54,7 +61,10 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: {{ $name }}
+  {{- include "spoolraft.namespace" . }}
 spec:
   maxUnavailable: 1
+  # Without a quorum no pod is ready, and the default policy would block every drain.
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels: {{ include "spoolraft.labels" . }}

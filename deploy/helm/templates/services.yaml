@@ -4,6 +4,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}
+  {{- include "spoolraft.namespace" . }}
   labels: {{ include "spoolraft.labels" . }}
   {{- with (.Values.service).annotations }}
   annotations: {{ toJson . }}
@@ -22,6 +23,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}-nodes
+  {{- include "spoolraft.namespace" . }}
   labels: {{ include "spoolraft.labels" . }}
 spec:
   clusterIP: None
@@ -37,6 +39,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}-ready
+  {{- include "spoolraft.namespace" . }}
   labels: {{ include "spoolraft.labels" . }}
 spec:
   clusterIP: None

@@ -7,6 +7,7 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ $name }}-size
+  {{- include "spoolraft.namespace" . }}
   # It tells a later installation that the volumes may hold a cluster.
   annotations: {helm.sh/resource-policy: keep}
 data:
@@ -19,6 +20,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ $name }}
+  {{- include "spoolraft.namespace" . }}
   labels: {{ include "spoolraft.labels" . }}
   annotations: {spoolraft/pod-checksum: {{ quote $checksum }}}
 spec:
@@ -26,6 +28,7 @@ spec:
   replicas: {{ .Values.replicas }}
   # No node becomes ready alone. Updates still replace one pod at a time.
   podManagementPolicy: Parallel
+  minReadySeconds: {{ dig "minReadySeconds" 90 (pick .Values "minReadySeconds") | int }}
   updateStrategy:
     {{- if .Values.maintenance }}
     type: OnDelete

@@ -59,7 +59,7 @@ write_an_invalid_setting() {
   head -c 2000000 /dev/zero >large
   succeeds spoolraft queue create large
   for node in $(sed -n 's/^SPOOLER_API=//p' prod/nodes/n1/backup.env | tr , ' '); do
-    succeeds spoolraft send large --file large --context prod --api "$node"
+    SSL_CERT_FILE=prod/ca.crt succeeds spoolraft send large --file large --api "$node" --key "$(cat prod/admin.key)"
   done
 }
 

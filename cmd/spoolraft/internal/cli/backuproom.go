@@ -24,7 +24,7 @@ const (
 	roomStep = 1 << 20
 )
 
-var errNoRoom = errors.New("the disk is too full")
+var errNoRoom = errors.New("there is no space left for it")
 
 // backupRoom keeps backups from taking the disk space that a node needs. A command in a container cannot tell whether a
 // node uses the same disk, so it assumes that. It leaves twice the node's reserve, so that the node's data can grow too.

@@ -1,6 +1,8 @@
 package channel
 
 import (
+	"regexp"
+
 	"github.com/spoolraft/spoolraft/channel/redisurl"
 )
 
@@ -41,19 +43,19 @@ func ParseConnector(document []byte) (*Connector, error) {
 	return c, nil
 }
 
+// password matches a URL with a password.
+var password = regexp.MustCompile(`^[^/]*//[^/?#:]*:[^/?#]+@`)
+
 // redisURL rejects an invalid URL. It also rejects a literal password, because every node would
 // store and display it.
 func (p *parser) redisURL(text string) {
 	if reference.FindString(text) == text && text != "" {
 		return // the whole URL is a ${...} reference to a secret
 	}
-	withSecrets := func(value string) (redisurl.Endpoint, error) {
-		return redisurl.Parse(reference.ReplaceAllLiteralString(text, value))
-	}
-	if _, err := withSecrets("1"); err != nil { // This value suits every part of a URL.
+	if _, err := redisurl.Parse(reference.ReplaceAllLiteralString(text, "1")); err != nil { // This value suits every part of a URL.
 		p.fail("$.url", err.Error())
 	}
-	if literal, _ := withSecrets(""); literal.Password != "" {
+	if password.MatchString(reference.ReplaceAllLiteralString(text, "")) {
 		p.fail("$.url", "must not contain a password: set an environment variable on every node and refer to it as ${"+SecretPrefix+"NAME}")
 	}
 }

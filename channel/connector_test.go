@@ -25,6 +25,9 @@ func TestConnectors(t *testing.T) {
 		{`{"type": "cache", "backend": "redis", "url": "redis://:${HOME}@h"}`, "$.url", ""},
 		{`{"type": "cache", "backend": "redis", "url": "redis://:${SPOOLRAFT_SECRET_REDIS}x@h"}`, "$.url", ""},
 		{`{"type": "cache", "backend": "redis", "url": "redis://h?password=x"}`, "$.url", ""},
+		{`{"type": "cache", "backend": "redis", "url": "redis://:x@h?conn_max_lifetime=${SPOOLRAFT_SECRET_N}s"}`, "$.url", ""},
+		{`{"type": "cache", "backend": "redis", "url": "redis://h?typo=1"}`, "$.url", ""},
+		{`{"type": "cache", "backend": "redis", "url": "unix:///run/redis.sock"}`, "", "unix:///run/redis.sock"},
 		{`{"type": "cache", "backend": "raft", "ttl": 1}`, "$.ttl", ""},
 	} {
 		got, err := channel.ParseConnector([]byte(c.document))

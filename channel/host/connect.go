@@ -98,11 +98,13 @@ func (l *link) end() {
 // returns the links that are now obsolete.
 func (h *Host) connect(documents []fsm.DocumentInfo) (replaced []*link) {
 	h.connectors = make(map[string]*channel.Connector, len(documents))
+	h.connectorErrors = map[string]error{}
 	kept := make(map[string]*link)
 	for _, d := range documents {
 		c, err := channel.ParseConnector([]byte(d.Document))
 		if err != nil {
 			h.connectors[d.Name] = nil // the connector exists but is invalid
+			h.connectorErrors[d.Name] = err
 			continue
 		}
 		h.connectors[d.Name] = c
@@ -229,7 +231,7 @@ func (h *Host) storeOf(d *channel.Deduplication) (*connection, problem) {
 	case !exists:
 		return nil, problem{reason: fmt.Sprintf("its connector %s does not exist", name)}
 	case c == nil:
-		return nil, problem{reason: fmt.Sprintf("its connector %s is not a valid key store", name)}
+		return nil, problem{fmt.Sprintf("its connector %s is not a valid key store", name), h.connectorErrors[name].Error()}
 	case c.Backend == channel.BackendRaft:
 		return h.replicated, problem{}
 	case c.Backend == channel.BackendMemory && alone:

@@ -73,9 +73,10 @@ type Host struct {
 	table atomic.Pointer[table]
 	// Only the goroutine that loads the channels ([Host.run]) uses these maps. An invalid connector is stored
 	// as nil.
-	connectors    map[string]*channel.Connector
-	links         map[string]*link
-	previousLinks map[location]*link // links to the key stores that channels have switched away from, but still look up older keys in
+	connectors      map[string]*channel.Connector
+	connectorErrors map[string]error // why each invalid connector is so
+	links           map[string]*link
+	previousLinks   map[location]*link // links to the key stores that channels have switched away from, but still look up older keys in
 
 	running gate // admits deliveries until [Host.Drain]
 

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"io"
 	"testing"
 	"time"
 
@@ -42,6 +43,7 @@ func TestARecordIsSkippedOnlyIfItRepeatsAnEvent(t *testing.T) {
 }
 
 func TestRecordsThatDifferHaveDifferentDigests(t *testing.T) {
+	i := &ingress{config: &channel.KafkaIngress{}}
 	seen := map[string]bool{}
 	texts := []string{"a", "b", "aa", "ab", "1 a"}
 	for _, key := range texts {
@@ -50,12 +52,16 @@ func TestRecordsThatDifferHaveDifferentDigests(t *testing.T) {
 			values = append(values, []byte(text))
 		}
 		for _, value := range values {
-			digest := string(digestOf(&kgo.Record{Topic: "orders", Key: []byte(key), Value: value}))
-			ofLetter := string(digestOf(&kgo.Record{Topic: "orders.dead-letter", Offset: 1, Key: []byte(key), Value: value}))
-			if seen[digest] || ofLetter != digest {
-				t.Errorf("the key %q with the value %#v has the digest %s, and its letter %s", key, value, digest, ofLetter)
+			for _, topic := range []string{"paid", "shipped"} {
+				record := &kgo.Record{Topic: topic, Key: []byte(key), Value: value}
+				letter := i.letterOf("letters", record, io.EOF, dropNothing)
+				again := i.letterOf("letters", letter, io.EOF, dropNothing)
+				digest := string(digestOf(record))
+				if seen[digest] || string(digestOf(letter)) != digest || string(digestOf(again)) != digest {
+					t.Errorf("the key %q with the value %#v in %s has another record's digest, or its letters differ", key, value, topic)
+				}
+				seen[digest] = true
 			}
-			seen[digest] = true
 		}
 	}
 }

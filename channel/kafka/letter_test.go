@@ -111,22 +111,28 @@ func TestARecordThatFitsOnlyCompressedKeepsItsBody(t *testing.T) {
 }
 
 func TestACreatedDeadLetterTopicIsAsSafeAsItsSource(t *testing.T) {
-	for name, c := range map[string]struct{ source, want map[string]string }{
-		"retained":  {map[string]string{retentionSetting: "2592000000"}, map[string]string{retentionSetting: "2592000000"}},
-		"compacted": {map[string]string{cleanupSetting: "compact"}, map[string]string{retentionSetting: "-1", cleanupSetting: "delete"}},
+	const week, month = "604800000", "2592000000"
+	for name, c := range map[string]struct{ source, sharer, want map[string]string }{
+		"retained":  {source: map[string]string{retentionSetting: month}, want: map[string]string{retentionSetting: month}},
+		"brief":     {source: map[string]string{retentionSetting: "3600000"}, want: map[string]string{retentionSetting: week}},
+		"compacted": {source: map[string]string{cleanupSetting: "compact"}, want: map[string]string{retentionSetting: "-1", cleanupSetting: "delete"}},
+		"shared":    {sharer: map[string]string{retentionSetting: "-1"}, want: map[string]string{retentionSetting: "-1"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			const replicas = 2 // The fake's default is one for each broker.
 			w := newTopic(t, 1, newFake(t, kfake.NumBrokers(3)).ListenAddrs())
 			w.topic += "-source"
-			w.config.Topics = []string{w.topic}
-			settings := map[string]*string{}
-			for key, value := range c.source {
-				settings[key] = &value
+			w.config.Topics = []string{w.topic, "sharer"}
+			w.config.DeadLetter = "letters"
+			for topic, values := range map[string]map[string]string{w.topic: c.source, "sharer": c.sharer} {
+				settings := map[string]*string{}
+				for key, value := range values {
+					settings[key] = &value
+				}
+				_, err := w.admin.CreateTopic(t.Context(), 1, replicas, settings, topic)
+				w.must(err)
 			}
-			_, err := w.admin.CreateTopic(t.Context(), 1, replicas, settings, w.topic)
-			w.must(err)
 			w.produce(0, "a")
 			w.consume(fail)
 			w.awaitCommitted(0, 1)

@@ -19,24 +19,38 @@ const (
 	retentionSetting      = "retention.ms"
 	retentionBytesSetting = "retention.bytes"
 	inSyncSetting         = "min.insync.replicas"
+
+	unlimited = "-1" // as the value of a retention
 )
 
-// makeTopic creates a dead-letter topic that keeps a letter as safely as the source topic keeps a record, unless it
+// minRetentionMs is Kafka's default of a week. It leaves time to notice a letter whose record would have expired sooner.
+const minRetentionMs = 7 * 24 * 3_600_000
+
+// makeTopic creates a dead-letter topic that keeps a letter as safely as any of its sources keeps a record, unless it
 // exists. If the Kafka user lacks permission to create topics, makeTopic returns an error even if the topic exists.
 func (i *ingress) makeTopic(ctx context.Context, topic, source string) error {
 	if _, made := i.made.Load(topic); made {
 		return nil
 	}
-	m, noMetadata := i.describe(ctx, source)
-	configs, noConfigs := i.admin.DescribeTopicConfigs(ctx, source)
-	if errors.Is(noConfigs, kerr.TopicAuthorizationFailed) { // The brokers' defaults must do.
+	sources := []string{source}
+	for _, other := range i.config.Topics {
+		if other != source && i.config.DeadLetterOf(other) == topic {
+			sources = append(sources, other)
+		}
+	}
+	m, noMetadata := i.describe(ctx, sources...)
+	configs, noConfigs := i.admin.DescribeTopicConfigs(ctx, sources...)
+	if errors.Is(noConfigs, kerr.TopicAuthorizationFailed) { // The brokers' defaults must do for that source.
 		noConfigs = nil
 	}
 	if err := cmp.Or(noMetadata, noConfigs); err != nil {
 		return err
 	}
-	replicas := int16(cmp.Or(len(m.topics[source].Partitions[0].Replicas), -1))
-	_, err := i.admin.CreateTopic(ctx, -1, replicas, letterSettings(configs), topic)
+	replicas := 0
+	for _, t := range m.topics {
+		replicas = max(replicas, len(t.Partitions[0].Replicas))
+	}
+	_, err := i.admin.CreateTopic(ctx, -1, int16(cmp.Or(replicas, -1)), letterSettings(configs), topic)
 	if errors.Is(err, kerr.PolicyViolation) || errors.Is(err, kerr.InvalidConfig) { // Some Kafka services do not let users choose.
 		_, err = i.admin.CreateTopic(ctx, -1, -1, nil, topic)
 	}
@@ -46,30 +60,32 @@ func (i *ingress) makeTopic(ctx context.Context, topic, source string) error {
 	return err
 }
 
-// letterSettings returns the settings of a dead-letter topic, given those of its source. It leaves out those that the source
-// has from the brokers, which the new topic gets too.
-func letterSettings(source kadm.ResourceConfigs) map[string]*string {
-	settings, keepsForever := map[string]*string{}, false
-	for _, resource := range source {
-		for _, c := range resource.Configs {
-			switch c.Key {
-			case maxBytesSetting:
-				limit, _ := strconv.Atoi(c.MaybeValue())
-				// The record's producer may have compressed harder.
-				settings[c.Key] = new(strconv.Itoa(min(2*limit+letterOverhead, math.MaxInt32)))
-			case cleanupSetting:
-				keepsForever = c.MaybeValue() == "compact"
-				settings[c.Key] = new("delete") // Compaction would drop letters that share a key, and refuse those without one.
-			case retentionSetting, retentionBytesSetting, inSyncSetting:
-				if c.Source == kmsg.ConfigSourceDynamicTopicConfig {
-					settings[c.Key] = c.Value
-				}
+// letterSettings returns the settings of a dead-letter topic, given those of its sources.
+func letterSettings(sources kadm.ResourceConfigs) map[string]*string {
+	highest := map[string]int64{}
+	raise := func(setting string, value int64) { highest[setting] = max(highest[setting], value) }
+	for _, source := range sources {
+		for _, c := range source.Configs {
+			value, _ := strconv.ParseInt(c.MaybeValue(), 10, 64)
+			switch {
+			case c.Key == maxBytesSetting: // The record's producer may have compressed harder.
+				raise(maxBytesSetting, min(2*value+letterOverhead, math.MaxInt32))
+			case c.Key == retentionSetting && value < 0, c.Key == cleanupSetting && c.MaybeValue() == "compact":
+				raise(retentionSetting, math.MaxInt64)
+			case c.Key == retentionSetting:
+				raise(retentionSetting, max(value, minRetentionMs))
+			case c.Key == inSyncSetting && c.Source == kmsg.ConfigSourceDynamicTopicConfig: // Some services forbid this setting.
+				raise(inSyncSetting, value)
 			}
 		}
 	}
-	if keepsForever {
-		settings[retentionSetting] = new("-1")
-		settings[retentionBytesSetting] = new("-1")
+	// Compaction would drop letters that share a key, and refuse those without one.
+	settings := map[string]*string{cleanupSetting: new("delete"), retentionBytesSetting: new(unlimited)}
+	for setting, value := range highest {
+		settings[setting] = new(strconv.FormatInt(value, 10))
+	}
+	if highest[retentionSetting] == math.MaxInt64 {
+		settings[retentionSetting] = new(unlimited)
 	}
 	return settings
 }

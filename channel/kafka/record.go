@@ -115,15 +115,26 @@ func (i *ingress) keyOf(r *kgo.Record) []byte {
 	return digestOf(r)
 }
 
-// digestOf returns a hash of a record's key and value, as text that a step can pass on. It must never change, because
-// it is stored. It leaves out the topic, so that a dead letter has the digest of its record.
+// digestOf returns a hash of a record's topic, key and value, as text that a step can pass on. It must never change, because
+// it is stored. A dead letter has the digest of its record.
 func digestOf(r *kgo.Record) []byte {
 	hash := sha256.New()
 	isTombstone := r.Value == nil
-	hash.Write(fmt.Appendf(nil, "%t %d ", isTombstone, len(r.Key)))
+	hash.Write(fmt.Appendf(nil, "%s %t %d ", firstTopicOf(r), isTombstone, len(r.Key)))
 	hash.Write(r.Key)
 	hash.Write(r.Value)
 	return hex.AppendEncode(nil, hash.Sum(nil))
+}
+
+// firstTopicOf returns the topic that a record was produced to, also if it has since become a dead letter.
+func firstTopicOf(r *kgo.Record) string {
+	for _, h := range r.Headers {
+		if h.Key == originHeader {
+			topic, _, _ := strings.Cut(string(h.Value), "/")
+			return topic
+		}
+	}
+	return r.Topic
 }
 
 func lastHeader(r *kgo.Record, name string) (value []byte, ok bool) {

@@ -46,7 +46,7 @@ var ignoredOptions = strings.Fields(`protocol max_retries min_retry_backoff max_
 // Parse reads a URL. Its error completes a sentence about the URL, and never quotes a value.
 func Parse(text string) (Endpoint, error) {
 	u, err := url.Parse(text)
-	if err != nil {
+	if err != nil || u.Opaque != "" {
 		return Endpoint{}, errURL
 	}
 	e := Endpoint{User: u.User.Username()}

@@ -19,7 +19,7 @@ func TestURLsHaveDefaultsAndLimits(t *testing.T) {
 			t.Errorf("%s gives %+v, %v", url, got, err)
 		}
 	}
-	for _, url := range []string{"", "h:6379", "valkey://h", "unix://", "redis://h/x", "redis://h/-1", "redis://h/1/2", "redis://h?db=x",
+	for _, url := range []string{"", "h:6379", "redis:h:6380", "valkey://h", "unix://", "redis://h/x", "redis://h/-1", "redis://h/1/2", "redis://h?db=x",
 		"redis://h?typo=1", "redis://h?skip_verify=true", "rediss://h?skip_verify=yes", "redis://h?pool_size=-1", "redis://h?idle_timeout=soon"} {
 		if _, err := Parse(url); err == nil {
 			t.Errorf("%q gives %v", url, err)

@@ -99,7 +99,7 @@ func cancelledGroup(t *testing.T, b *browser, c *client.Client) {
 	b.see("This node is not responding")
 	send("user-7")
 	b.click("dialog button.danger")
-	b.see("Cancelled 1 message. 1 message was in flight and stayed. 1 message had been delivered, replaced or removed")
+	b.see("Cancelled 2 messages. 1 message was in flight and stayed.")
 	b.write("", kb.Escape)
 	if q, err := c.QueueCounts(t.Context(), "reminders"); err != nil || q.Stats.Total != 3 {
 		t.Errorf("the queue has %+v (%v)", q.Stats.Stats, err)

@@ -588,16 +588,14 @@ groups:
       - alert: SpoolraftChannelRecordsSkipped
         expr: >-
           sum by (job, channel) (
-            (spoolraft_channel_kafka_lost_updates_total > 0 unless last_over_time(spoolraft_channel_kafka_lost_updates_total[10m] offset 15m))
-            or increase(spoolraft_channel_kafka_lost_updates_total[15m]) > 0
-            or (spoolraft_channel_kafka_group_skips_total > 0 unless last_over_time(spoolraft_channel_kafka_group_skips_total[10m] offset 15m))
+            (spoolraft_channel_kafka_group_skips_total > 0 unless last_over_time(spoolraft_channel_kafka_group_skips_total[10m] offset 15m))
             or increase(spoolraft_channel_kafka_group_skips_total[15m]) > 0
           )
         labels: {severity: warning}
         annotations:
           runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/guides/kafka.md#repeated-and-skipped-records
           summary: "Channel {{ $labels.channel }} of {{ $labels.job }} has skipped Kafka records"
-          description: "Records that differ share a record key, or something else uses or has reset the consumer group. `spoolraft channel status {{ $labels.channel }}` on each node shows the cause and the offsets. See docs/guides/kafka.md#repeated-and-skipped-records."
+          description: "Something else uses or has reset the consumer group. `spoolraft channel status {{ $labels.channel }}` on each node shows the cause and the offsets. See docs/guides/kafka.md#repeated-and-skipped-records."
 
       - alert: SpoolraftChannelLagNotShrinking
         # A busy topic always has some lag, so a lag of less than a minute's work does not count.

@@ -2881,12 +2881,7 @@ paths:
         receive keys and repeatable settlements. `expiry` stands for `deadLetterExpired` and for restarts of retention that cover
         a whole group. `topics`, `tenants`, `schedules`, `deliveryTimes`, `priorities` and `runNow` stand for those features.
         `noRetention` says that `retentionSeconds` may be 0, and is 0 by default. Ignore names that you do not know.
-      parameters:
-        - name: Prefer
-          in: header
-          description: With `wait-for-ticket`, a node that has just started first catches up, so that it can issue a ticket. Without a leader, it responds with 503.
-          schema: { type: string }
-          example: wait-for-ticket
+        With the header `Prefer: wait-for-ticket`, a node that has just started first catches up, so that it can issue a ticket, and responds with 503 if it has no leader.
       responses:
         "200":
           description: The features.

@@ -64,6 +64,9 @@ type SubscribeOptions struct {
 	DeadLetterQueue string `json:"deadLetterQueue,omitempty"`
 	// Unordered stores the copies without their group, so that they are delivered in parallel.
 	Unordered bool `json:"unordered,omitempty"`
+
+	// RemoveFilter lets an empty Filter replace the filter of an existing subscription.
+	RemoveFilter bool `json:"-"`
 }
 
 // Subscription describes an existing subscription. The totals count from its creation.
@@ -177,7 +180,8 @@ func (c *Client) Topics(ctx context.Context, l List) (Page[Topic], error) {
 }
 
 // Subscribe subscribes an existing queue to a topic, so that the queue gets a copy of each message
-// published from now on. If the subscription exists, Subscribe replaces all of its options.
+// published from now on. If the subscription exists, Subscribe replaces all of its options, but fails
+// rather than remove its filter without [SubscribeOptions.RemoveFilter].
 func (c *Client) Subscribe(ctx context.Context, topic, queue string, o SubscribeOptions) (Subscription, error) {
 	// Turn off HTML escaping. The server stores the filter as text, and the operators < and > should stay
 	// readable there.
@@ -187,10 +191,11 @@ func (c *Client) Subscribe(ctx context.Context, topic, queue string, o Subscribe
 	if encoder.Encode(o) != nil {
 		return Subscription{}, invalid(errors.New("the filter is not valid JSON"))
 	}
-	return fetch[Subscription](ctx, c, call{
-		effect: once, method: http.MethodPut, path: c.subscriptionPath(topic, queue),
-		header: http.Header{"Content-Type": {"application/json"}}, body: body.Bytes(),
-	})
+	header := http.Header{"Content-Type": {"application/json"}}
+	if !o.RemoveFilter {
+		header.Set("Prefer", "keep-filter")
+	}
+	return fetch[Subscription](ctx, c, call{effect: once, method: http.MethodPut, path: c.subscriptionPath(topic, queue), header: header, body: body.Bytes()})
 }
 
 // Unsubscribe stops copying a topic's messages to a queue. The queue keeps the copies that it has.

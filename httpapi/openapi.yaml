@@ -1899,7 +1899,7 @@ paths:
       summary: Subscribe a queue to a topic, or replace its subscription.
       description: |
         Requires the scope `admin`. The queue of a new subscription must be active. Omitted fields get their defaults. The change applies to
-        every publish that starts after the response.
+        every publish that starts after the response. With the header `Prefer: keep-filter`, a request that would remove a filter gets 400.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/topicName"

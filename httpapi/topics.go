@@ -235,6 +235,11 @@ func subscribe(c *request) *problem {
 	if p := c.reserveTopic(); p != nil {
 		return p
 	}
+	if fields.Filter == "" && c.prefers(preferFilter) {
+		if p := c.checkUnfiltered(); p != nil {
+			return p
+		}
+	}
 	result, p := c.do(&fsm.Command{Op: fsm.OpSubscribe, Spool: c.spool, Topic: c.topic, Queue: c.queue, Subscription: &fields})
 	if p != nil {
 		return p
@@ -255,6 +260,23 @@ func subscribe(c *request) *problem {
 		stored.Subscription = fields
 	}
 	c.respondJSON(http.StatusOK, subscriptionOf(&stored))
+	return nil
+}
+
+// preferFilter is the value of the Prefer header with which a client asks for [request.checkUnfiltered].
+const preferFilter = "keep-filter"
+
+// checkUnfiltered rejects a request without a filter if the queue's subscription has one.
+func (c *request) checkUnfiltered() *problem {
+	answer, p := c.read(fsm.Query{Kind: fsm.QueryTopic, Topic: c.topic})
+	if p != nil {
+		return p
+	}
+	isFiltered := func(s fsm.SubscriptionInfo) bool { return s.Queue == c.queue && s.Filter != "" }
+	if slices.ContainsFunc(answer.Topics[0].Subscriptions, isFiltered) {
+		return badRequest("The subscription has a filter and the request has none, so the queue would get every message. " +
+			"Repeat the filter, or remove it with --replace or your client's option for that")
+	}
 	return nil
 }
 

@@ -20,7 +20,7 @@ const kinds = {
     one: 'connector', columns: [['Connector', 'name'], ['Backend'], ['Address', 'wide']],
     example: { type: 'cache', backend: 'redis', url: 'redis://127.0.0.1:6379' },
     about: 'Channels that use this connector store their deduplication keys in it.',
-    without: 'Channels that use it will be quarantined.',
+    without: 'Channels that use it will be quarantined. On a single node, those with the allow policy go on and forget their deduplication keys.',
     told: ({ config }) => [config.backend, '', config.url],
   },
 };

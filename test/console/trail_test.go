@@ -54,7 +54,7 @@ func timelines(t *testing.T, b *browser, c *client.Client) {
 	must(t, err)
 	b.open("#/messages?find=payment-7", "No copy is stored")
 
-	_, err = c.Subscribe(t.Context(), "paid", "orders", client.SubscribeOptions{})
+	_, err = c.Subscribe(t.Context(), "paid", "orders", client.SubscribeOptions{RemoveFilter: true})
 	must(t, err)
 	_, err = c.Publish(t.Context(), "paid", client.Message{Key: "payment-8"})
 	must(t, err)

@@ -63,7 +63,9 @@ def test_topic_administration(client: spoolraft.Client, monkeypatch: pytest.Monk
         client.subscribe("t", "paid", filter="")
     assert client.subscribe("t", "q", filter={"a": [1]}, filter_on="payload")["filterOn"] == "payload"
     assert [s["filter"] for s in client.get_topic("t")["subscriptions"]] == [{"type": ["paid"]}, {"a": [1]}]
-    changed = client.subscribe("t", "q", dead_letter_queue="paid", unordered=True)
+    with pytest.raises(spoolraft.Refused, match="has a filter"):
+        client.subscribe("t", "q", filter=None)
+    changed = client.subscribe("t", "q", dead_letter_queue="paid", unordered=True, remove_filter=True)
     assert (changed["deadLetterQueue"], changed["unordered"]) == ("paid", True)
     client.create_topic("u")
     monkeypatch.setattr("spoolraft._requests.MAX_PAGE", 1)

@@ -312,12 +312,15 @@ export class Admin<P extends object> {
     return this.#delete("topic", this.requests.topic(topic), options);
   }
 
-  /** Copies later publishes that match the filter to a queue. It replaces that queue's earlier subscription. */
+  /**
+   * Copies later publishes that match the filter to a queue. It replaces that queue's earlier subscription, but fails
+   * rather than remove its filter without `removeFilter`.
+   */
   async subscribe(
     topic: string,
     queue: string,
     settings: api.SubscriptionSettings = {},
-    options?: CallOptions,
+    { removeFilter, ...options }: CallOptions & { removeFilter?: boolean } = {},
   ): Promise<api.Subscription> {
     const { filter, ...rest } = settings;
     let body = JSON.stringify(settings, (_, value) => {
@@ -330,10 +333,9 @@ export class Admin<P extends object> {
       JSON.parse(filter); // It throws unless the text is one value.
       body = JSON.stringify({ filter: 0, ...rest }).replace("0", () => filter);
     }
-    return this.call(
-      resource<api.Subscription>("PUT", this.requests.subscription(topic, queue), "queue", body),
-      options,
-    );
+    const request = resource<api.Subscription>("PUT", this.requests.subscription(topic, queue), "queue", body);
+    const headers = { ...request.headers, Prefer: removeFilter ? undefined : "keep-filter" };
+    return this.call({ ...request, headers }, options);
   }
 
   /** Stops copying a topic's messages to a queue. The queue keeps the copies that it has. */

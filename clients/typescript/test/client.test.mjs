@@ -163,6 +163,9 @@ test("topics", async (t) => {
     await client.unsubscribe("shop:events", "q");
   }
   await assert.rejects(client.subscribe("shop:events", "q", { filter: { id: [2 ** 60] } }), /as JSON text/);
+  await client.subscribe("shop:events", "q", { filter: { type: ["refunded"] } });
+  await assert.rejects(client.subscribe("shop:events", "q", { filter: undefined }), /has a filter/);
+  assert.equal((await client.subscribe("shop:events", "q", {}, { removeFilter: true })).filter, undefined);
   await client.subscribe("shop:events", "q", { filter: { type: ["paid"] } });
   await client.updateTopic("shop:events", { requireMatch: true });
   assert.equal((await client.getTopic("shop:events")).settings.requireMatch, true);

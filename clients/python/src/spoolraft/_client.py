@@ -288,9 +288,13 @@ class Client:
         sns_envelope: bool = False,
         dead_letter_queue: str | None = None,
         unordered: bool = False,
+        remove_filter: bool = False,
         timeout: float | None = None,
     ) -> dict[str, Any]:
-        """Copies later publishes that match `filter` to a queue. It replaces that queue's earlier subscription."""
+        """Copies later publishes that match `filter` to a queue. It replaces that queue's earlier subscription.
+
+        It fails rather than remove that subscription's filter, unless `remove_filter` is true.
+        """
         if not isinstance(filter, Mapping | None):
             raise TypeError(f"filter must be a mapping, not {type(filter).__name__}")
         fields = {
@@ -300,7 +304,8 @@ class Client:
             "deadLetterQueue": dead_letter_queue,
             "unordered": unordered or None,
         }
-        return self._call(self._requests.subscribe(topic, queue, without_none(fields)), _end(timeout))
+        request = self._requests.subscribe(topic, queue, without_none(fields), remove_filter=remove_filter)
+        return self._call(request, _end(timeout))
 
     def unsubscribe(self, topic: str, queue: str, *, missing_ok: bool = False, timeout: float | None = None) -> None:
         """Stops copying a topic's messages to a queue. The queue keeps the copies that it has."""

@@ -118,9 +118,10 @@ class Requests:
     def delete_topic(self, topic: str) -> Request[None]:
         return Request("DELETE", self._topic(topic), _read_nothing, idempotent=False)
 
-    def subscribe(self, topic: str, queue: str, fields: Json) -> Request[Json]:
+    def subscribe(self, topic: str, queue: str, fields: Json, *, remove_filter: bool) -> Request[Json]:
         path = self._subscription(topic, queue)
-        return Request("PUT", path, _read_subscription, headers=JSON_HEADERS, body=_encode(fields))
+        headers = {**JSON_HEADERS, "Prefer": None if remove_filter else "keep-filter"}
+        return Request("PUT", path, _read_subscription, headers=headers, body=_encode(fields))
 
     def unsubscribe(self, topic: str, queue: str) -> Request[None]:
         return Request("DELETE", self._subscription(topic, queue), _read_nothing, idempotent=False)

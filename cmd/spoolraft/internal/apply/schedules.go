@@ -118,14 +118,17 @@ func scheduleFields(s client.ScheduleSettings) fields {
 
 // pruneSchedules loses nothing of a schedule whose definition a file has under another name.
 func (p *planner) pruneSchedules(files []*queuefile.File) {
-	declared := map[string]bool{}
+	created := map[string]int{}
 	for _, f := range files {
-		declared[definition(scheduleOf(f))] = true
+		if _, exists := p.spool.schedules[f.Name]; !exists {
+			created[definition(scheduleOf(f))]++
+		}
 	}
 	for _, s := range withoutFile(p, kindSchedule, p.spool.schedules) {
-		var losses []string
-		if isRenamed := declared[definition(s.ScheduleSettings)]; !isRenamed {
-			losses = loss.OfScheduleDeletion()
+		losses, same := loss.OfScheduleDeletion(), definition(s.ScheduleSettings)
+		if isRenamed := created[same] > 0; isRenamed {
+			created[same]--
+			losses = nil
 		}
 		p.remove(Step{
 			Object: Object{kindSchedule, s.Name}, Losses: losses, Effects: []string{ticksEnd(s.ScheduleSettings)},

@@ -101,6 +101,7 @@ func (p *planner) planSubscriptions(f *queuefile.File, present []client.Subscrip
 	for _, s := range slices.Concat(added, kept) {
 		have, exists := existing[s.Queue]
 		want := optionsOf(s.Subscription)
+		want.RemoveFilter = true // The plan shows that.
 		changed := subscriptionChanges(have.SubscribeOptions, want)
 		effects := effectsOfNewSubscription(f, s, present)
 		if exists {

@@ -33,7 +33,7 @@ docs/reference/channels.md lists the settings. The API key needs the admin scope
 		word: "channel", example: "payments",
 		put: (*client.Client).PutChannel, get: (*client.Client).Channel, remove: (*client.Client).DeleteChannel, list: (*client.Client).Channels,
 		removal: "Delete a channel and the idempotency keys that the cluster stores for it.\nA channel that deduplicates needs --force.",
-		rows:    channelRows, losses: (*client.Client).ChannelLosses,
+		rows:    channelRows, losses: (*client.Client).ChannelLosses, removalLosses: channelLosses,
 	})...)
 	c.AddCommand(channelStatusCommand(), channelReplayCommand())
 	return c
@@ -55,8 +55,8 @@ ${SPOOLRAFT_SECRET_REDIS}.`,
 	c.AddCommand(configuredCommands(configuredKind{
 		word: "connector", example: "dedup-store",
 		put: (*client.Client).PutConnector, get: (*client.Client).Connector, remove: (*client.Client).DeleteConnector, list: (*client.Client).Connectors,
-		removal: "Delete a connector. Channels that use it are quarantined until they use another one.\nOn a single node, those with the allow policy keep their keys in memory instead.",
-		rows:    connectorRows,
+		removal: "Delete a connector. Channels that use it are quarantined until they use another one.\nOn a single node, those with the allow policy keep their keys in memory instead.\nA connector in use needs --force.",
+		rows:    connectorRows, removalLosses: connectorLosses,
 	})...)
 	return c
 }
@@ -71,7 +71,8 @@ type configuredKind struct {
 	removal       string
 	rows          func([]client.Configured) [][]string // formats the table of a listing
 
-	losses func(*client.Client, context.Context, string, json.RawMessage) (client.Losses, error) // nil if a change forgets no keys
+	losses        func(*client.Client, context.Context, string, json.RawMessage) (client.Losses, error) // nil if a change forgets no keys
+	removalLosses func(context.Context, *client.Client, string) (client.Losses, error)
 }
 
 // guardOf adds --force to a command if the kind has keys to lose.
@@ -148,9 +149,10 @@ func (k configuredKind) deleteCommand() *cobra.Command {
 		Example: fmt.Sprintf("  spoolraft %s delete %s", k.word, k.example),
 		Args:    cobra.ExactArgs(1),
 	}
-	guard := k.guardOf(c)
+	var guard lossGuard
+	guard.add(c)
 	return r.spoolless(c, func(c *cobra.Command, api *client.Client, args []string) error {
-		if err := guard.checkDeletion(func() (client.Losses, error) { return k.losses(api, c.Context(), args[0], nil) }); err != nil {
+		if err := guard.checkDeletion(func() (client.Losses, error) { return k.removalLosses(c.Context(), api, args[0]) }); err != nil {
 			return err
 		}
 		return k.remove(api, c.Context(), args[0])

@@ -134,7 +134,6 @@ func TestUsage(t *testing.T) {
 		{"long wait", "recv q --wait 61", "at most 60s"},
 		{"no count", "recv q --count 0", "at least 1"},
 		{"raw without ack", "recv q --raw", "--ack"},
-		{"delete without a way", "queue delete q", "--force"},
 		{"delete both ways", "queue delete q --force --drain", "--force"},
 		{"update nothing", "queue update q", "nothing to change"},
 		{"odd rate", "queue create q --recv-rate-limit 5", "MICROSECONDS:BURST"},

@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"context"
+	"encoding/json"
 	"errors"
 	"net/http"
 	"strings"
@@ -48,4 +50,40 @@ func (g *lossGuard) check(preview lossPreview, subject string, relevant func(cli
 		return exit.Usagef("nothing was changed: %s %s; to accept that, add --force", subject, strings.Join(relevant(all), ", and "))
 	}
 	return nil
+}
+
+func channelLosses(ctx context.Context, api *client.Client, channel string) (client.Losses, error) {
+	return api.ChannelLosses(ctx, channel, nil)
+}
+
+// connectorLosses returns what the channels that use a connector lose with it.
+func connectorLosses(ctx context.Context, api *client.Client, connector string) (all client.Losses, err error) {
+	for list := (client.List{}); ; {
+		page, err := api.Channels(ctx, list)
+		if err != nil {
+			return all, err
+		}
+		for _, c := range page.Items {
+			if connectorOf(c) != connector {
+				continue
+			}
+			own, err := channelLosses(ctx, api, c.Name)
+			if err != nil {
+				return all, err
+			}
+			for _, lost := range own.Delete {
+				all.Delete = append(all.Delete, lost+" in the channel "+c.Name)
+			}
+		}
+		if page.Next == "" {
+			return all, nil
+		}
+		list.After = page.Next
+	}
+}
+
+func connectorOf(channel client.Configured) string {
+	var config struct{ Deduplication struct{ Connector string } }
+	_ = json.Unmarshal(channel.Config, &config) // A channel that cannot be read does not run.
+	return config.Deduplication.Connector
 }

@@ -30,13 +30,13 @@ func TestALossIsNamedAndNeedsForce(t *testing.T) {
 		{"queue update q --no-dead-letter-queue", "lets retention delete messages that would have moved to dead"},
 		{"spool update default --max-retention 6d", "expires the messages older than 6d in every queue (the spool holds 1 in all)"},
 		{"spool update default --max-retention 7d --max-queues 9", ""},
-		{"spool update other --max-retention 1h --suspend", ""},
+		{"spool update other --max-retention 1h", ""},
 		{"spool delete other", "deletes all of its schedules (1)"},
 		{"topic update t --require-match", ""},
 		{"topic update t --dedup-window 1m", "forgets the deduplication keys of the last 5m"},
 		{"topic delete t", "forgets the deduplication keys of the last 1m"},
 		{"topic delete keyless", ""},
-		{"queue delete q", "--force"},
+		{"queue delete q", "deletes all of its messages (1 now), and forgets the deduplication keys of the last 2h"},
 	} {
 		if c.loss == "" {
 			s.ok(c.line)
@@ -60,6 +60,26 @@ func TestAChannelsLossNeedsForce(t *testing.T) {
 	}
 }
 
+func TestAConnectorInUseNeedsForce(t *testing.T) {
+	channels := reply{status: 200, body: `{"items":[{"name":"other","config":{}},{"name":"hook","config":{"deduplication":{"connector":"keys"}}}]}`}
+	preview := reply{status: 200, body: `{"update":[],"delete":["forgets all"]}`}
+	got, requests := run(t, "", strings.Fields("connector delete keys"), channels, preview)
+	if got.code != exit.Usage || !strings.Contains(got.stderr, "forgets all in the channel hook") || len(requests) != 2 {
+		t.Errorf("after %d requests: %+v", len(requests), got)
+	}
+}
+
+func TestAnEmptyFilterDoesNotWidenASubscription(t *testing.T) {
+	t.Parallel()
+	s := newShell(t)
+	s.ok("queue create q")
+	s.ok("topic create t")
+	s.ok(`topic subscribe t q --filter {"type":["paid"]}`)
+	s.exits(exit.Refused, "has a filter", "", "topic subscribe t q --filter", "")
+	s.ok("topic subscribe t q --filter {}")
+	s.ok("topic subscribe t q --filter", "")
+}
+
 func TestANodeWithoutPreviewsIsNamed(t *testing.T) {
 	got, _ := run(t, "", strings.Fields("topic delete t"), reply{status: 404, body: `{"message":"This path does not exist."}`}, reply{status: 204})
 	if got.code != exit.Done || !strings.Contains(got.stderr, "cannot tell") {
@@ -72,6 +92,8 @@ func TestPruningAScheduleNeedsForceUnlessItIsRenamed(t *testing.T) {
 	s := newShell(t)
 	s.applies(queueFiles{"jobs": "", "old.schedule": yearly}, "", exit.Done)
 	s.applies(queueFiles{"jobs": "", "new.schedule": yearly}, "--prune", exit.Done)
+	s.ok("schedule put customer --cron @yearly --queue jobs")
+	s.refuses(queueFiles{"jobs": "", "new.schedule": yearly}, "--prune", "delete schedule customer\n  needs --force")
 	s.refuses(queueFiles{"jobs": ""}, "--prune", "delete schedule new\n  needs --force")
 	s.applies(queueFiles{"jobs": ""}, "--prune --force", exit.Done)
 }

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -123,7 +124,8 @@ func queueDeleteCommand() *cobra.Command {
 		Use:   "delete QUEUE --force|--drain",
 		Short: "Delete a queue",
 		Long: `Delete a queue, either immediately with its messages or once it is empty. A draining
-queue rejects sends, but its messages can still be received and settled.`,
+queue rejects sends, but its messages can still be received and settled. Either way, its
+deduplication keys are forgotten.`,
 		Example: `  spoolraft queue delete jobs --drain
   spoolraft queue delete jobs --force --uid 7`,
 		Args: cobra.ExactArgs(1),
@@ -132,13 +134,20 @@ queue rejects sends, but its messages can still be received and settled.`,
 	c.Flags().BoolVar(&drain, "drain", false, "reject new sends and delete the queue once it is empty")
 	c.Flags().StringVar(&uid, "uid", "", "delete the queue only if it has this UID, which makes retries safe")
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
-		if force == drain {
-			return exit.Usagef("specify either --force to discard the messages or --drain to wait until the queue is empty")
-		}
-		if force {
+		const choice = "specify either --force to discard the messages or --drain to wait until the queue is empty"
+		switch {
+		case force && drain:
+			return exit.Usagef(choice)
+		case force:
 			return api.DeleteQueue(c.Context(), args[0], uid)
+		case drain:
+			return api.DrainQueue(c.Context(), args[0], uid)
 		}
-		return api.DrainQueue(c.Context(), args[0], uid)
+		losses, err := api.QueueLosses(c.Context(), args[0], client.Settings{})
+		if err != nil { // The command lacks its flag in any case.
+			return exit.Usagef(choice)
+		}
+		return exit.Usagef("nothing was changed: the deletion %s; %s", strings.Join(losses.Delete, ", and "), choice)
 	})
 }
 

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -104,6 +105,19 @@ kept until their retention ends.`,
 	})
 }
 
+// deleteByForce deletes a spool that is suspended, or has nothing but schedules.
+func deleteByForce(ctx context.Context, api *client.Client, spool string) error {
+	notSuspended := api.DeleteSuspendedSpool(ctx, spool)
+	if !errors.Is(notSuspended, client.SpoolNotEmpty) {
+		return notSuspended
+	}
+	err := api.DeleteSpool(ctx, spool)
+	if errors.Is(err, client.Refused) {
+		return notSuspended
+	}
+	return err
+}
+
 func spoolDeleteCommand() *cobra.Command {
 	var (
 		r     remote
@@ -122,7 +136,7 @@ default is then only emptied, and stays suspended.`,
 	guard.add(c)
 	return r.spoolless(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		if guard.force {
-			return api.DeleteSuspendedSpool(c.Context(), args[0])
+			return deleteByForce(c.Context(), api, args[0])
 		}
 		if err := guard.checkDeletion(func() (client.Losses, error) { return api.SpoolLosses(c.Context(), args[0], client.SpoolSettings{}) }); err != nil {
 			return err

@@ -3,6 +3,7 @@ package cli
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -210,8 +211,12 @@ See docs/reference/http-topics.md#filters for the syntax of filters.`,
 			return exit.Usagef(`nothing was changed: --filter must be a JSON object in single quotes, such as '{"type": ["paid"]}'`)
 		}
 		o.Filter = json.RawMessage(filter)
+		o.RemoveFilter = replace || filter != "" // It may be {}.
 		if !replace {
 			before, err := api.Topic(c.Context(), args[0])
+			if e, ok := errors.AsType[*client.Error](err); ok && e.Status == http.StatusForbidden {
+				return fmt.Errorf("%w To subscribe without reading the present options, add --replace", err)
+			}
 			if err != nil {
 				return err
 			}

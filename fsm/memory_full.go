@@ -99,7 +99,7 @@ func (m *Machine) Grows(nowMs int64, c *Command) bool {
 		case !ok, m.isRecalled(c):
 			return false
 		case c.isAttempt():
-			_, there = q.invoked(c, nowMs)
+			there = m.invoked(q, c, nowMs).isRetriedBy(c)
 		case c.Keyed:
 			return m.addsKey(nowMs, c)
 		}

@@ -1,15 +1,17 @@
 package fsm
 
-import "github.com/spoolraft/spoolraft/fsm/internal/tree"
+import (
+	"encoding/binary"
+
+	"github.com/spoolraft/spoolraft/fsm/internal/tree"
+)
 
 // Limits of [Command.Attempt], which numbers a client library's attempts at one send, starting from 1.
 const (
 	MaxAttempt = 16
-	// AttemptWindowSeconds is how long a queue remembers the key of a send that has an attempt number.
+	// AttemptWindowSeconds is the longest time for which a queue remembers the key of a send that has an
+	// attempt number.
 	AttemptWindowSeconds = 300
-	// MaxWindowlessAttempts is the number of such keys from which a queue keeps only those within its deduplication window.
-	// A bulk import into a queue without a window therefore needs no memory for each message.
-	MaxWindowlessAttempts = 100_000
 )
 
 // attemptSet is a bit set of the attempts at a send that were applied under one deduplication key. A
@@ -26,8 +28,8 @@ func (c *Command) attempt() attemptSet { return 1 << (c.Attempt - 1) }
 func (c *Command) isAttempt() bool { return c.Op == OpSend && c.Keyed && c.Attempt > 0 }
 
 // invocations holds a queue's deduplication keys that came from sends with an attempt number (see
-// [Command.Attempt]). These keys are stored apart from the queue's other keys, because they have their own
-// window.
+// [Command.Attempt]). These keys are stored apart from the queue's other keys, because their window can be
+// shorter.
 type invocations struct {
 	claims dedupClaims
 	// seen holds the set of attempt numbers that were applied under each deduplication key. It is indexed by
@@ -83,48 +85,82 @@ func (v *invocations) pop() {
 	v.seen.Delete(message)
 }
 
-func (q *queue) attemptWindowMs() int64 {
-	if q.rules < WindowlessAttempts {
-		return min(q.windowMs(), AttemptWindowSeconds*1000)
-	}
-	return AttemptWindowSeconds * 1000
+func (q *queue) attemptWindowMs() int64 { return min(q.windowMs(), AttemptWindowSeconds*1000) }
+
+// invocation is what the machine knows of the earlier attempts with a key.
+type invocation struct {
+	message uint64 // the first one that was stored under the key, or 0 if there is none
+	seen    attemptSet
 }
 
-// rememberAttempt records the key of a send that is about to be stored. In a queue with many such keys, it replaces
-// the oldest one unless that is within the deduplication window.
-func (q *queue) rememberAttempt(c *Command, nowMs int64) {
-	keys := &q.invocations.claims
-	isFull := q.rules >= WindowlessAttempts && keys.len() >= MaxWindowlessAttempts
-	if isFull && nowMs >= keys.oldestMs+q.windowMs() {
-		q.invocations.pop()
-	}
-	q.invocations.add(dedupClaim{key: c.Key, message: q.nextMessage, atMs: nowMs}, c.attempt())
+// isRetriedBy reports whether c is a retry of the send that stored the message. A retry has an attempt number that is new
+// for the key, whereas a repeated number reveals a different send. Once two different sends are known to have used the key,
+// nothing counts as a retry.
+func (v invocation) isRetriedBy(c *Command) bool {
+	return v.message != 0 && v.seen&(collided|c.attempt()) == 0
 }
 
-// invoked looks up the deduplication key of c, which is a send that carries the client's attempt number
-// (see [Command.Attempt]). It returns the number of the first message that was stored under that key, or 0
-// if there is none. It also reports whether c is a retry of the send that stored that message. A retry has
-// an attempt number that is new for the key, whereas a repeated number reveals a different send. Once two
-// different sends are known to have used the key, nothing counts as a retry.
-func (q *queue) invoked(c *Command, nowMs int64) (first uint64, retry bool) {
+// invoked looks up the key of a send that has an attempt number, among the queue's own records.
+func (q *queue) invoked(c *Command, nowMs int64) invocation {
 	x, ok := q.invocations.claims.get(c.Key)
 	if !ok || nowMs >= x.atMs+q.attemptWindowMs() {
-		return 0, false
+		return invocation{}
 	}
-	return x.message, q.invocations.get(x.message)&(collided|c.attempt()) == 0
+	return invocation{x.message, q.invocations.get(x.message)}
 }
 
-// sendAttempt applies a send that has an attempt number. It stores the message unless [queue.invoked]
-// recognizes the send as a retry. A repeated key alone does not prove a retry, because the clients that
+// lacksAttemptWindow reports whether the table of calls must protect the attempts at a queue.
+func (q *queue) lacksAttemptWindow() bool {
+	return q.rules >= WindowlessAttempts && q.settings.DedupWindowSeconds < AttemptWindowSeconds
+}
+
+// attemptSession returns the session under which the table of calls has the attempts with a key. The record's number is their set.
+func (q *queue) attemptSession(c *Command) Fingerprint {
+	return FingerprintOf(string(binary.BigEndian.AppendUint64(nil, q.number)) + string(c.Key[:]))
+}
+
+// invoked is like [queue.invoked], but also consults the table of calls.
+func (m *Machine) invoked(q *queue, c *Command, nowMs int64) invocation {
+	own := q.invoked(c, nowMs)
+	if own.message != 0 || !q.lacksAttemptWindow() {
+		return own
+	}
+	if r := m.calls.latest(q.attemptSession(c)); r != nil {
+		return invocation{r.Runs[0].First.Message, attemptSet(r.Number)}
+	}
+	return invocation{}
+}
+
+// noteAttempts updates the records of a key that the machine knows.
+func (m *Machine) noteAttempts(q *queue, c *Command, v invocation) {
+	if q.invoked(c, m.nowMs).message == v.message {
+		q.invocations.set(v.message, v.seen)
+	}
+	m.recordAttempts(q, c, v)
+}
+
+func (m *Machine) recordAttempts(q *queue, c *Command, v invocation) {
+	if q.lacksAttemptWindow() {
+		session := q.attemptSession(c)
+		record := m.ownCall(&Call{Session: session, Number: uint64(v.seen)}, m.calls.latest(session))
+		if len(record.Runs) == 0 {
+			m.calls.extend(record, 0, MessageID{q.number, v.message})
+		}
+	}
+}
+
+// sendAttempt applies a send that has an attempt number. It stores the message unless the send is
+// a retry. A repeated key alone does not prove a retry, because the clients that
 // number their attempts may use the same key for two different messages.
 func (m *Machine) sendAttempt(sp *spool, c *Command) Result {
 	q, code := m.findDestination(sp, c)
 	if code != CodeOK {
 		return Result{Code: code}
 	}
-	first, retry := q.invoked(c, m.nowMs)
-	if retry {
-		q.invocations.set(first, q.invocations.get(first)|c.attempt())
+	earlier := m.invoked(q, c, m.nowMs)
+	first := earlier.message
+	if earlier.isRetriedBy(c) {
+		m.noteAttempts(q, c, invocation{first, earlier.seen | c.attempt()})
 		m.done(sp, q)
 		return Result{Code: CodeDuplicate, ID: MessageID{q.number, first}}
 	}
@@ -132,7 +168,7 @@ func (m *Machine) sendAttempt(sp *spool, c *Command) Result {
 		// A different send, not an earlier attempt at this one, has already used this deduplication key. Record
 		// the collision even if this send is rejected below. Otherwise a retry of this send, which has a new
 		// attempt number, would be taken for a retry of the other send and dropped as a duplicate.
-		q.invocations.set(first, q.invocations.get(first)|collided)
+		m.noteAttempts(q, c, invocation{first, earlier.seen | collided})
 		m.done(sp, q)
 	}
 	unkeyed := *c
@@ -140,8 +176,11 @@ func (m *Machine) sendAttempt(sp *spool, c *Command) Result {
 	if _, r := m.accept(sp, &unkeyed, freed{}); r.Code != CodeOK {
 		return r
 	}
-	if first == 0 && q.attemptWindowMs() > 0 && m.keyFits(sp) {
-		q.rememberAttempt(c, m.nowMs)
+	if first == 0 && q.windowMs() > 0 && m.keyFits(sp) {
+		q.invocations.add(dedupClaim{key: c.Key, message: q.nextMessage, atMs: m.nowMs}, c.attempt())
+	}
+	if first == 0 {
+		m.recordAttempts(q, c, invocation{q.nextMessage, c.attempt()})
 	}
 	r := m.enqueue(q, &unkeyed)
 	r.Collision = first != 0

@@ -1,7 +1,6 @@
 package fsm_test
 
 import (
-	"strconv"
 	"testing"
 
 	"github.com/spoolraft/spoolraft/fsm"
@@ -64,36 +63,22 @@ func TestAttemptsOutlastTheWindow(t *testing.T) {
 		r := newDeliveryRig(t, func(s *fsm.Settings) { s.DedupWindowSeconds = window })
 		r.ok(fsm.AdoptRules(fsm.WindowlessAttempts, false))
 		r.ok(attempt(1))
-		r.nowMs += fsm.AttemptWindowSeconds*1000 - 1
 		r.want(fsm.CodeDuplicate, attempt(2))
-		r.nowMs++
-		r.ok(attempt(3))
+		r.nowMs += fsm.AttemptWindowSeconds*1000 - 1
+		r.want(fsm.CodeDuplicate, attempt(3))
+		r.ok(attempt(2))
+		r.ok(attempt(4))
 	}
 }
 
-// An import makes a queue forget its oldest attempts, but none within its window.
-func TestAttemptsBeyondTheWindowAreBounded(t *testing.T) {
-	const surplus = 10
-	const sends = fsm.MaxWindowlessAttempts + surplus
-	numbered := func(key int, n uint8) fsm.Command {
-		c := keyedSend("q", strconv.Itoa(key))
-		c.Attempt = n
-		return c
-	}
-	for _, tt := range []struct {
-		window uint32
-		oldest int
-	}{{0, surplus}, {5, 0}} {
-		r := newDeliveryRig(t, func(s *fsm.Settings) { s.DedupWindowSeconds = tt.window })
-		r.ok(fsm.AdoptRules(fsm.WindowlessAttempts, false))
-		for key := range sends {
-			r.ok(numbered(key, 1))
-		}
-		if got, want := r.stats("q").DedupKeys, uint64(sends-tt.oldest); got != want {
-			t.Errorf("a queue with a window of %d seconds has %d keys, want %d", tt.window, got, want)
-		}
-		r.want(fsm.CodeDuplicate, numbered(tt.oldest, 2))
-	}
+func TestAttemptsWithoutAWindowUseNoQuota(t *testing.T) {
+	r := newDeliveryRig(t, nil)
+	r.ok(fsm.AdoptRules(fsm.WindowlessAttempts, false))
+	r.create("keyed", withWindow)
+	r.ok(fsm.Command{Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxDedupKeys: 1}})
+	r.ok(attempt(1))
+	r.ok(keyedSend("keyed", "the only one"))
+	r.want(fsm.CodeDuplicate, attempt(2))
 }
 
 func TestARefusedCollisionIsRemembered(t *testing.T) {

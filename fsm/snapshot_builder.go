@@ -212,12 +212,12 @@ func (b *Builder) AddClaim(r ClaimRecord) error {
 	if q == nil {
 		return errNoQueue
 	}
-	list, windowMs := &q.claims, q.windowMs()
+	list := &q.claims
 	if r.Attempts != 0 {
-		list, windowMs = &q.invocations.claims, q.attemptWindowMs()
+		list = &q.invocations.claims
 	}
 	list.positions = nil // Skip indexing for now. endQueue builds the index once the number of keys is known.
-	if windowMs == 0 || r.Message == 0 || r.Message >= q.nextMessage || attemptSet(r.Attempts) >= 2*collided ||
+	if q.windowMs() == 0 || r.Message == 0 || r.Message >= q.nextMessage || attemptSet(r.Attempts) >= 2*collided ||
 		r.Group != 0 && (r.Attempts != 0 || b.m.rules < KeyScopes) ||
 		r.ClaimedAtMs < list.newestMs || r.ClaimedAtMs > b.m.nowMs {
 		return errBadKey(q)

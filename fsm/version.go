@@ -209,8 +209,8 @@ const (
 	// Calls adds [Command.Call].
 	Calls Version = 34
 
-	// WindowlessAttempts keeps the key of a send with a [Command.Attempt] for [AttemptWindowSeconds], whatever the
-	// deduplication window is.
+	// WindowlessAttempts also records a send with a [Command.Attempt] in the table of calls, if the deduplication
+	// window is shorter than [AttemptWindowSeconds].
 	WindowlessAttempts Version = 34
 
 	// ReasonJobs adds [Job.ByReason], [Job.Leased] and [Job.Blocker].

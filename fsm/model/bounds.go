@@ -50,7 +50,7 @@ func (m *Model) wellFormed(c *fsm.Command) bool {
 	if c.Op == fsm.OpOpenJob && c.JobOrder != nil && c.ByReason != (fsm.ReasonFilter{}) && m.rules < 34 {
 		return false
 	}
-	if c.Op == fsm.OpSend && c.Call != nil && (m.rules < 34 || c.CallItem >= 1_000) {
+	if c.Op == fsm.OpSend && c.Call != nil && (m.rules < 34 || c.CallItem >= 1_000 || c.Keyed && c.Attempt > 0) {
 		return false
 	}
 	if c.LeaseSeconds > 31_536_000 || c.PerGroup > 1_000 || len(c.Reason) > 256 || !utf8.ValidString(c.Reason) {

@@ -14,6 +14,10 @@ type call struct {
 	ids   map[uint16]fsm.MessageID // by item
 	last  uint16                   // the item that was accepted last
 	size  int
+
+	// These are set instead of the name for a send with an attempt number.
+	queue    uint64
+	attempts claim
 }
 
 // LimitCalls makes the table of calls smaller than it is in a cluster.
@@ -25,7 +29,7 @@ func (m *Model) Ticket() fsm.Ticket { return fsm.Ticket{Cluster: m.cluster, Call
 // sendInCall applies a send of a call, unless an earlier attempt was accepted or may have been.
 func (m *Model) sendInCall(c *fsm.Command) fsm.Result {
 	name := *c.Call
-	i := slices.IndexFunc(m.calls, func(k call) bool { return k.name.Session == name.Session })
+	i := slices.IndexFunc(m.calls, func(k call) bool { return k.queue == 0 && k.name.Session == name.Session })
 	known := i >= 0 && m.calls[i].name.Number == name.Number && m.calls[i].name.ID == name.ID
 	if known {
 		if id, ok := m.calls[i].ids[c.CallItem]; ok {
@@ -46,7 +50,7 @@ func (m *Model) sendInCall(c *fsm.Command) fsm.Result {
 	m.calls = slices.Clone(m.calls) // Copies of the model share the list and its maps.
 	if !known {
 		m.callsMade++
-		m.calls = slices.DeleteFunc(m.calls, func(k call) bool { return k.name.Session == name.Session })
+		m.calls = slices.DeleteFunc(m.calls, func(k call) bool { return k.queue == 0 && k.name.Session == name.Session })
 		m.calls = append(m.calls, call{name: name, count: m.callsMade, ids: map[uint16]fsm.MessageID{}, size: 6})
 		i = len(m.calls) - 1
 	}

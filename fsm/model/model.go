@@ -230,7 +230,7 @@ func (m *Model) catchUpQueues() {
 		}
 	}
 	for _, q := range m.keyHolders() {
-		q.claims = slices.DeleteFunc(q.claims, func(c claim) bool { return m.forgetsAtMs(q, c) <= m.nowMs })
+		q.claims = slices.DeleteFunc(q.claims, func(c claim) bool { return q.forgetsAtMs(c) <= m.nowMs })
 	}
 	m.queues = slices.DeleteFunc(m.queues, func(q *queue) bool { return q.draining && len(q.messages) == 0 })
 }

@@ -92,7 +92,7 @@ func (m *Model) RepeatTimes() (times []int64) {
 		for _, q := range s.keyHolders() {
 			for _, c := range q.claims {
 				if len(c.attempts) > 0 {
-					times = append(times, m.forgetsAtMs(q, c))
+					times = append(times, q.forgetsAtMs(c))
 				}
 			}
 			for _, g := range q.grants {

@@ -64,7 +64,7 @@ var MachineBugs = []Bug{
 	{Name: "superseded-call-stored-again", Test: "TestNoOrderOfAttemptsStoresAMessageTwice", Says: "first stored as", Edits: []Edit{{"fsm/send_call.go", "latest.Number >= c.Call.Number", disabled}}},
 	{Name: "cloned-call-dropped", Test: "TestASessionEndsItsEarlierCalls", Says: "code", Edits: []Edit{{"fsm/send_call.go", "r.ID == c.ID", "(OLD || BUG)"}}},
 	{Name: "repeated-attempt-dropped", Test: likeModel, Says: "Code is 1, not", Edits: []Edit{{"fsm/send_attempts.go", "collided|c.attempt()) == 0", "OLD || BUG"}}},
-	{Name: "collision-forgotten", Test: "TestAttemptsAreStoredWhenInDoubt", Says: "stored", Edits: []Edit{{"fsm/send_attempts.go", "q.invocations.set(first, q.invocations.get(first)|collided)", unless}}},
+	{Name: "collision-forgotten", Test: "TestAttemptsAreStoredWhenInDoubt", Says: "stored", Edits: []Edit{{"fsm/send_attempts.go", "m.noteAttempts(q, c, invocation{first, earlier.seen | collided})", unless}}},
 	{Name: "late-ack-after-a-second-receive", Test: "TestALateAckDeletesUntilTheNextReceive", Says: "code", Edits: []Edit{{"fsm/settle.go", "x.moves == c.Token.Moves+1", "(OLD || BUG)"}}},
 	{Name: "purge-depends-on-the-sweep", Test: "TestAPurgeKeepsOnlyTheQueue", Says: "stats", Edits: []Edit{
 		{"fsm/queue_manage.go", "q.sweep(m.nowMs, never)\n", "if !BUG { OLD }\n"},

@@ -195,6 +195,7 @@ func (a *author) send() fsm.Command {
 	}
 	if since(a, fsm.Calls, a.oneIn(3)) {
 		c.Call, c.CallItem = a.call(), uint16(a.below(3))
+		c.Attempt = 0
 	}
 	return c
 }

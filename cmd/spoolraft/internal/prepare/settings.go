@@ -70,9 +70,36 @@ func (f settingsFile) errorAt(s textfile.Setting, format string, args ...any) er
 	return inputErrorf("%s:%d: %s", f.File, s.Line, fmt.Sprintf(format, args...))
 }
 
-// linesOf matches a setting in a file, with the lines that continue it.
-func linesOf(name string) *regexp.Regexp {
-	return regexp.MustCompile(`(?m)^["']?` + regexp.QuoteMeta(name) + `["']? *:.*(?:\n(?:[ \t]|- ).*)*\n?`)
+// linesOf returns the range of lines that a setting takes, counted from 0. It ends before the comments of the next setting.
+func (f settingsFile) linesOf(s textfile.Setting) (from, to int) {
+	lines := f.lines()
+	from, to = s.Line-1, len(lines)
+	for _, other := range f.settings {
+		if other.Line > s.Line {
+			to = min(to, other.Line-1)
+		}
+	}
+	for to > s.Line && betweenSettings.MatchString(lines[to-1]) {
+		to--
+	}
+	return from, to
+}
+
+var betweenSettings = regexp.MustCompile(`^(#|---|\s*$)`)
+
+func (f settingsFile) lines() []string { return slices.Collect(strings.Lines(string(f.Data))) }
+
+// textOf returns a setting in a form that can follow those of another file. That is its own lines if they can stand alone.
+func (f settingsFile) textOf(s textfile.Setting) (string, error) {
+	from, to := f.linesOf(s)
+	written := strings.TrimSuffix(strings.Join(f.lines()[from:to], ""), "\n") + "\n"
+	alone, err := parseSettings(textfile.Text{Data: []byte(written)})
+	value, _ := f.valueOf(s.Name)
+	if err == nil && strings.HasPrefix(written, s.Name) && alone.has(s.Name, value) {
+		return written, nil
+	}
+	line, err := yaml.Marshal(map[string]*yaml.Node{s.Name: {Kind: s.Value.Kind, Style: s.Value.Style, Value: s.Value.Value, Content: s.Value.Content}})
+	return string(line), err
 }
 
 // planSettings returns the next content of the cluster's file of settings, once it is sure that every node accepts it.
@@ -105,7 +132,11 @@ func (r Request) planSettings(before Layout, result *Result) (settingsFile, erro
 			case slices.ContainsFunc(existing, lacksIt):
 				result.Unshared = append(result.Unshared, s.Name)
 			case i == 0:
-				text += strings.TrimSuffix(linesOf(s.Name).FindString(string(own.Data)), "\n") + "\n"
+				moved, err := own.textOf(s)
+				if err != nil {
+					return shared, err
+				}
+				text += moved
 			}
 		}
 	}
@@ -207,36 +238,52 @@ func (r Request) writeSettings(shared settingsFile, layout Layout) error {
 			return err
 		}
 	}
-	copied, err := shared.copy()
 	for _, n := range layout.Nodes {
-		if err == nil {
-			err = edit(filepath.Join(r.dirOf(n), configFile), func(text string) string { return shared.withCopy(text, copied) })
+		if err := shared.copyTo(filepath.Join(r.dirOf(n), configFile)); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
-// copy returns the settings in a form that can follow those of another file.
-func (f settingsFile) copy() (string, error) {
-	var b strings.Builder
+// copyTo rewrites a config.yaml, if it exists, so that these settings appear only in the copy at its end.
+func (f settingsFile) copyTo(path string) error {
+	text, err := textfile.Read(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	own, err := parseSettings(textfile.Text{File: path, Data: copiedSettings.ReplaceAll(text.Data, nil)})
+	if err != nil {
+		return err
+	}
+	config, err := f.withCopy(own)
+	if err != nil || config == string(text.Data) {
+		return err
+	}
+	return durable.WriteFile(path, []byte(config))
+}
+
+func (f settingsFile) withCopy(own settingsFile) (string, error) {
+	if len(f.settings) == 0 {
+		return string(own.Data), nil
+	}
+	lines := own.lines()
+	for _, s := range own.settings {
+		if _, isShared := f.valueOf(s.Name); isShared {
+			from, to := own.linesOf(s)
+			clear(lines[from:to])
+		}
+	}
+	config := strings.TrimSuffix(strings.Join(lines, ""), "\n") + "\n" + copyBegins
 	for _, s := range f.settings {
-		line, err := yaml.Marshal(map[string]*yaml.Node{s.Name: {Kind: s.Value.Kind, Style: s.Value.Style, Value: s.Value.Value, Content: s.Value.Content}})
+		copied, err := f.textOf(s)
 		if err != nil {
 			return "", err
 		}
-		b.Write(line)
+		config += copied
 	}
-	return b.String(), nil
-}
-
-// withCopy returns a config.yaml in which these settings appear only in the copy at its end.
-func (f settingsFile) withCopy(config, copied string) string {
-	config = copiedSettings.ReplaceAllString(config, "")
-	if copied == "" {
-		return config
-	}
-	for _, s := range f.settings {
-		config = linesOf(s.Name).ReplaceAllString(config, "")
-	}
-	return strings.TrimSuffix(config, "\n") + "\n" + copyBegins + copied + copyEnds
+	return config + copyEnds, nil
 }

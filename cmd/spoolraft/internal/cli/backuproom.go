@@ -45,7 +45,8 @@ func (r backupRoom) makeFor(bytes uint64) error {
 			return nil
 		}
 		backups, err := backupsIn(r.dir)
-		if err != nil || !r.mayRemove || len(backups) < 2 {
+		removalsSuffice := len(backups) > 1 && free+sizeOf(backups[:len(backups)-1]) >= kept+bytes
+		if err != nil || !r.mayRemove || !removalsSuffice {
 			return fmt.Errorf("%w, because a backup leaves %d MiB free for a node that may use it. Use another disk, or stream the backup with -", errNoRoom, kept>>20)
 		}
 		oldest := filepath.Join(r.dir, backups[0].Name())
@@ -54,6 +55,15 @@ func (r backupRoom) makeFor(bytes uint64) error {
 		}
 		term.Notef(r.notes, "removed %s to keep %d MiB of the disk free", oldest, kept>>20)
 	}
+}
+
+func sizeOf(files []fs.DirEntry) (bytes uint64) {
+	for _, f := range files {
+		if info, err := f.Info(); err == nil { // A file that has vanished frees nothing.
+			bytes += uint64(info.Size())
+		}
+	}
+	return bytes
 }
 
 // roomWriter makes room for all that it writes.

@@ -35,12 +35,18 @@ func TestBackupsLeaveTheReserveFree(t *testing.T) {
 		"the oldest give way":   {100 * gib, gib, "", "--keep 8", exit.Done, 3},
 		"a larger reserve":      {100 * gib, 3 * gib, "2147483648", "--keep 8", exit.Done, 3},
 		"a small disk":          {2 * gib, 3 * gib / 2, "1073741824", "--keep 8", exit.Done, 5},
-		"the newest stays":      {100 * gib, 0, "4294967296", "--keep 8", exit.Failed, 1},
+		"the newest stays":      {100 * gib, 0, "1879048192", "--keep 8", exit.Failed, 4},
+		"none goes in vain":     {100 * gib, 0, "4294967296", "--keep 8", exit.Failed, 4},
 		"all are to be kept":    {100 * gib, gib, "", "", exit.Failed, 4},
 		"a disk without a size": {0, 0, "", "", exit.Done, 5},
 	} {
 		dir := withBackups(t, time.Hour, 2*time.Hour, 3*time.Hour, 4*time.Hour)
 		old, _ := backupsIn(dir)
+		for _, backup := range old {
+			if err := os.Truncate(filepath.Join(dir, backup.Name()), gib); err != nil { // The file is sparse.
+				t.Fatal(err)
+			}
+		}
 		measureDisk = func(string) (free, size uint64, err error) {
 			backups, err := backupsIn(dir)
 			return c.free + uint64(len(old)-len(backups))*gib, c.size, err

@@ -29,7 +29,7 @@ stop_node() { "_$(_backend)_stop" "$1"; }
 disable_node() { "_$(_backend)_disable" "$1"; }
 
 # use_release RELEASE selects what upgrade installs. Under Compose, that is an image. Under systemd, it is a directory
-# with a binary named spoolraft, and a new shell selects the one in PATH.
+# with a binary named spoolraft, and the default is the one in PATH. The choice is saved in prod.
 use_release() { "_$(_backend)_use" "${1:?name an image or a directory}"; }
 
 # install_node NODE [OPTION...] copies a node's files to its machine, and starts the node if it is stopped. It never
@@ -104,11 +104,14 @@ _systemd_disable() { on "$1" 'systemctl disable --now spoolraft && systemctl dis
 
 _systemd_use() {
   [ -f "$1/spoolraft" ] || { echo "$1 is no directory with a binary named spoolraft." >&2 && return 1; }
-  _release=$(cd "$1" && pwd)
+  (cd "$1" && pwd) >prod/release
 }
 
 _systemd_copy() {
-  tar -ch -C "$REPO" deploy -C "${_release:-$(dirname "$(command -v spoolraft)")}" spoolraft -C "$PWD/prod/nodes" "$1" |
+  local release
+  release=$(cat prod/release 2>/dev/null || dirname "$(command -v spoolraft)")
+  [ -f "$release/spoolraft" ] || { echo "$release has no binary named spoolraft. Select one with use_release." >&2 && return 1; }
+  tar -ch -C "$REPO" deploy -C "$release" spoolraft -C "$PWD/prod/nodes" "$1" |
     _unpacked "$1" "deploy/install.sh spoolraft $*"
 }
 

@@ -259,7 +259,7 @@ func (s *sequence) rollBack() {
 		s.follow("Roll back", s.heldBack)
 	case releases.Latest().LogVersion < uint8(fsm.LastVersion):
 		node := s.anyNode()
-		s.run("(use_release $OLD; install_node %s --upgrade); refuses %[1]s 'run the version that wrote it'", node)
+		s.run("use_release $OLD; install_node %s --upgrade; rm prod/release; refuses %[1]s 'run the version that wrote it'", node)
 		s.run("upgrade %s", node)
 	}
 }

@@ -69,15 +69,21 @@ func TestAConnectorInUseNeedsForce(t *testing.T) {
 	}
 }
 
-func TestAnEmptyFilterDoesNotWidenASubscription(t *testing.T) {
+func TestOnlyAnExplicitRequestRemovesAFilter(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
 	s.ok("queue create q")
 	s.ok("topic create t")
-	s.ok(`topic subscribe t q --filter {"type":["paid"]}`)
-	s.exits(exit.Refused, "has a filter", "", "topic subscribe t q --filter", "")
-	s.ok("topic subscribe t q --filter {}")
-	s.ok("topic subscribe t q --filter", "")
+	for _, removal := range []string{"--filter {}", "--replace"} {
+		s.ok(`topic subscribe t q --filter {"type":["paid"]}`)
+		if _, err := s.api.Subscribe(t.Context(), "t", "q", client.SubscribeOptions{}); !errors.Is(err, client.Refused) {
+			t.Errorf("a client without a filter gets %v", err)
+		}
+		s.ok("topic subscribe t q " + removal)
+		if _, err := s.api.Subscribe(t.Context(), "t", "q", client.SubscribeOptions{}); err != nil {
+			t.Errorf("the filter has outlasted %s: %v", removal, err)
+		}
+	}
 }
 
 func TestANodeWithoutPreviewsIsNamed(t *testing.T) {

@@ -103,7 +103,13 @@ func (s *sendCall) end() {
 func (s *sendCall) isNamed() bool { return s != nil && s.name != "" }
 
 // needsNoWindow reports whether a retry is safe however late it comes.
-func (s *sendCall) needsNoWindow() bool { return s != nil && (!s.inDoubt || s.isNamed() && !s.keyed) }
+func (s *sendCall) needsNoWindow() bool {
+	if s == nil {
+		return false
+	}
+	reliesOnName := s.isNamed() && !s.keyed
+	return !s.inDoubt || reliesOnName
+}
 
 // mayRestart reports whether an attempt failed only because of its name, and the next can do without that name.
 func (s *sendCall) mayRestart(e *Error) bool {

@@ -163,10 +163,10 @@ func (q *queue) deliver(all []Delivery, c *Command, r *response) []Delivery {
 }
 
 // mayWaitUnstarted reports whether x may be fetched ahead. If its consumer crashes, x must come back, and keep all but
-// one of its attempts.
+// one of its attempts. A rate limit allows none, because messages that waited could start together.
 func (q *queue) mayWaitUnstarted(x *message, r *response) bool {
 	comesBack := r.untilMs != 0 && (q.settings.UnlimitedRetries || q.settings.MaxRetries > 0)
-	return comesBack && x.retries == 0
+	return comesBack && x.retries == 0 && q.settings.RecvRateLimit.Burst == 0
 }
 
 // open applies the overdue expiries that could change the order of delivery, and completes the terms of r. It

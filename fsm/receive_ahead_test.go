@@ -39,3 +39,14 @@ func TestACrashFailsNoMessageThatWasFetchedAhead(t *testing.T) {
 		}
 	}
 }
+
+func TestARateLimitAllowsNothingAhead(t *testing.T) {
+	r := newDeliveryRig(t, func(s *fsm.Settings) { s.RecvRateLimit = fsm.RateLimit{IntervalMicros: 1_000, Burst: 10} })
+	r.ok(fsm.AdoptRules(fsm.FetchingAhead, false))
+	for range 5 {
+		r.ok(fsm.Command{Op: fsm.OpSend, Queue: "q"})
+	}
+	if got := r.do(fsm.Command{Op: fsm.OpReceiveMany, Queue: "q", Count: 5, MaxBytes: 1_000, Slots: 2}); len(got.Deliveries) != 2 {
+		t.Errorf("two slots got %d messages", len(got.Deliveries))
+	}
+}

@@ -46,7 +46,7 @@ func (m *Model) receive(c *fsm.Command) fsm.Result {
 		if len(granted) > companions || len(granted) > 0 && bytes > int(c.MaxBytes) {
 			break
 		}
-		if c.Slots > 0 && len(granted) >= int(c.Slots) && !q.survivesCrash(c, msg) {
+		if c.Slots > 0 && len(granted) >= int(c.Slots) && !q.allowsAhead(c, msg) {
 			break
 		}
 		out.room = min(out.room-1, companions-len(granted))
@@ -89,6 +89,10 @@ func (m *Model) receive(c *fsm.Command) fsm.Result {
 	r := m.deliver(q, c, granted)
 	r.ID = cmp.Or(gained, r.ID)
 	return r
+}
+
+func (q *queue) allowsAhead(c *fsm.Command, msg *message) bool {
+	return q.settings.RecvRateLimit == fsm.RateLimit{} && q.survivesCrash(c, msg)
 }
 
 // survivesCrash reports whether a message would lose only its first attempt if its lease from c were never settled.

@@ -344,3 +344,21 @@ func TestARuleCountsTheKeysOfItsSends(t *testing.T) {
 		}
 	}
 }
+
+// A client shares a first attempt among concurrent sends, and retries each alone.
+func TestARuleForSendsCountsAMessageInEitherForm(t *testing.T) {
+	const call = "ticket=1-1; id=a"
+	s := newServer(t)
+	s.add(`{"fault":"503","operation":"send","firstOfKey":2}`)
+	s.mustCall("POST", sendPath+"-batch", `{"items":[{"payload":"x","dedupString":"k"},{"payload":"y"},{"payload":"z"}]}`, 503, "Spoolraft-Call", call)
+	for payload, header := range map[string][]string{
+		"x": {"Spooler-Dedup-String", "k"},
+		"y": {"Spoolraft-Call", call + "; items=1"},
+		"z": {"Spoolraft-Call", call + "; items=2"},
+	} {
+		s.mustCall("POST", sendPath, payload, 503, header...)
+		if third, err := s.call("POST", sendPath, payload, header...); err != nil || third.status == 503 {
+			t.Errorf("the third attempt at %q got %v, %v", payload, third, err)
+		}
+	}
+}

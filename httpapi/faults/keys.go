@@ -1,6 +1,15 @@
 package faults
 
-import "github.com/spoolraft/spoolraft/httpapi/internal/batch"
+import (
+	"cmp"
+	"encoding/hex"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/batch"
+)
 
 // keyCounts says which deduplication keys the sends had that got a rule's fault.
 type keyCounts struct {
@@ -41,4 +50,48 @@ func (t target) hasKeys() bool {
 		}
 	}
 	return err == nil
+}
+
+// messagesOf returns the messages of a native request, with keys that are the same in a single send and in a batch.
+func (t target) messagesOf(h http.Header) (messages []attempt) {
+	var keys []string
+	switch text := h.Get("Spooler-Dedup-String"); {
+	case t.operation.sendsBatch():
+		items, _ := batch.ForContentType(t.contentType).DecodeSends(string(t.body)) // The API reports an error to the client.
+		for _, item := range items {
+			keys = append(keys, t.keyOfItem(item))
+		}
+	case !t.operation.keyed():
+	case text != "":
+		keys = []string{hashOf(text)}
+	default:
+		keys = []string{cmp.Or(strings.ToLower(h.Get("Spooler-Dedup-Hash")), t.keyOfPayload(string(t.body)))}
+	}
+	slices.Sort(keys)
+	for _, key := range slices.Compact(keys) {
+		messages = append(messages, attempt{key: key})
+	}
+	return messages
+}
+
+func (t target) keyOfItem(item batch.Send) string {
+	if item.Keyed {
+		return hex.EncodeToString(item.Key[:])
+	}
+	return t.keyOfPayload(item.Payload)
+}
+
+// keyOfPayload identifies a message without a deduplication key. It returns "" if its retries cannot be recognized.
+func (t target) keyOfPayload(payload string) string {
+	call, _, _ := strings.Cut(t.call, "; items=")
+	name := cmp.Or(t.idempotencyKey, call)
+	if name == "" {
+		return ""
+	}
+	return hashOf(name + "\n" + payload)
+}
+
+func hashOf(text string) string {
+	hash := fsm.FingerprintOf(text)
+	return hex.EncodeToString(hash[:])
 }

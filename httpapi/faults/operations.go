@@ -59,6 +59,14 @@ func (o *operation) keyed() bool {
 
 func (o *operation) sendsBatch() bool { return o.name == "send_batch" || o.name == "publish_batch" }
 
+// forOneMessage returns the operation that stores one message as o does, or "" if o stores none in a spool.
+func (o *operation) forOneMessage() string {
+	if o.keyed() || o.sendsBatch() {
+		return strings.TrimSuffix(o.name, "_batch")
+	}
+	return ""
+}
+
 // operations lists all operations under /v1.
 var operations = func() (all []operation) {
 	for _, r := range httpapi.Routes() {
@@ -107,6 +115,7 @@ type target struct {
 	topic     string
 	key       string // the deduplication key, if there is one
 	attempts  []attempt
+	messages  []attempt // one for each distinct key among the messages to store
 
 	idempotencyKey string // the header Idempotency-Key, which also covers the items of a batch
 	call           string // the header Spoolraft-Call
@@ -146,11 +155,11 @@ func targetOf(r *http.Request) target {
 	return target{}
 }
 
-// attempt is one receive, or one operation on a lease. A worker may send it as a single request or as part
+// attempt is one message to store, one receive, or one operation on a lease. A client may send it as a single request or as part
 // of a batch. Fault rules match attempts so that they apply to both forms.
 type attempt struct {
 	operation string // the name that the operation has when it is not part of a batch
-	key       string // the lease token, or a receive's idempotency key (receiveKey); the same in every retry; may be empty
+	key       string // identifies the message, the lease or the receive; the same in every retry; may be empty
 }
 
 // itemOperations maps each operation of a settle-batch to the name of the equivalent single request.

@@ -2,7 +2,6 @@ package faults
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -129,13 +128,12 @@ func newRule(id uint64, s spec) *rule {
 // example, "ack" selects a settle-batch request that contains an ack.
 //
 // match also returns the attempts that count toward r.FirstOfKey, the limit on faults per key:
-//   - If r.Operation is empty, or names t's operation and that operation takes a deduplication key, match
-//     returns one attempt with t's deduplication key, or else the name of its call.
+//   - If r.Operation is empty, or stores a message and t stores any in the same way, match returns t.messages.
 //   - Otherwise it returns those receives and lease operations in t.attempts that r.Operation selects.
 func (r *rule) match(t target) (attempts []attempt, ok bool) {
 	switch {
-	case r.Operation == "", r.Operation == t.operation.name && t.operation.keyed():
-		return []attempt{{key: cmp.Or(t.key, t.call)}}, true
+	case r.Operation == "", r.Operation == t.operation.forOneMessage():
+		return t.messages, true
 	case r.Operation == t.operation.name, r.Operation == t.operation.set():
 		return t.attempts, true
 	}

@@ -49,8 +49,9 @@ func sqsTargetOf(r *http.Request, body []byte) target {
 		t.spool, t.topic = call.TopicSubject()
 	}
 	invocation := r.Header.Get(wire.HeaderInvocation)
-	if t.operation.keyed() {
+	if t.operation.forOneMessage() != "" {
 		t.key = cmp.Or(call.Request.MessageDeduplicationID.Value, invocation)
+		t.messages = []attempt{{key: t.key}}
 	} else {
 		t.attempts = []attempt{{action.Native, cmp.Or(call.Request.ReceiveRequestAttemptID.Value, call.Request.ReceiptHandle, invocation)}}
 	}

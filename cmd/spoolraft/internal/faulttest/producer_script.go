@@ -46,9 +46,12 @@ func (s *script) rules() (rules []client.FaultRule) {
 	if len(s.steps) == 0 {
 		return nil
 	}
-	current, single := s.steps[0], "send"
+	current, operation := s.steps[0], "send"
 	if s.scope.Topic != "" {
-		single = "publish"
+		operation = "publish"
+	}
+	if current.onlyBatches {
+		operation += "_batch"
 	}
 	hold := client.FaultRule{Fault: "delay", When: before, DelayMs: holdTime.Milliseconds(), Count: 1, Probability: current.chance}
 	if current.holdsResponse {
@@ -57,15 +60,14 @@ func (s *script) rules() (rules []client.FaultRule) {
 	if current.fault.Fault == "refuse" {
 		hold.Count = 0 // All sends wait, so that none closes the port while the rules are being added.
 	}
-	for _, operation := range []string{single, single + "_batch"} {
-		for _, r := range []client.FaultRule{hold, current.fault} {
-			isBatch := operation != single
-			if r.Fault == "" || r.Fault == "409" && isBatch || current.onlyBatches && !isBatch {
-				continue
-			}
-			r.Operation, r.Spool, r.Queue, r.Topic, r.Seed = operation, s.scope.Spool, s.scope.Queue, s.scope.Topic, new(s.seed+uint32(len(s.steps)))
-			rules = append(rules, r)
+	for _, r := range []client.FaultRule{hold, current.fault} {
+		if r.Fault == "" {
+			continue
 		}
+		r.Operation = operation
+		r.Spool, r.Queue, r.Topic = s.scope.Spool, s.scope.Queue, s.scope.Topic
+		r.Seed = new(s.seed + uint32(len(s.steps)))
+		rules = append(rules, r)
 	}
 	return rules
 }

@@ -44,22 +44,39 @@ func (c *Client) SendBatch(ctx context.Context, queue string, messages []Message
 
 func (c *Client) sendBatch(ctx context.Context, path string, messages []Message) ([]Result, error) {
 	results := make([]Result, len(messages))
-	q := url.Values{}
 	for i := range messages {
-		if hash := messages[i].KeyHash; hash != "" {
-			if b, err := hex.DecodeString(hash); err != nil || len(b) != 16 {
-				return nil, invalid(fmt.Errorf("the deduplication hash of message %d is not 32 hex digits", i+1))
-			}
-		}
-		if messages[i].Handle {
-			q.Set("handle", "true")
+		if !messages[i].hasValidHash() {
+			return nil, invalid(fmt.Errorf("the deduplication hash of message %d is not 32 hex digits", i+1))
 		}
 	}
-	outcomes, err := c.runBatch(ctx, len(messages), batch{
+	outcomes, err := c.runBatch(ctx, len(messages), messageBatch(path, messages))
+	for i, o := range outcomes {
+		if o.err != nil {
+			results[i].Err = o.err
+			continue
+		}
+		results[i].Sent = Sent{ID: o.id, Duplicate: messages[i].isDuplicate(o.status), Handle: o.handle, Attempts: o.attempts}
+	}
+	return results, err
+}
+
+func (m *Message) hasValidHash() bool {
+	hash, err := hex.DecodeString(m.KeyHash)
+	return m.KeyHash == "" || err == nil && len(hash) == 16
+}
+
+func (m *Message) size() int {
+	return len(m.Payload) + attributesSize(m.Attributes) + len(m.Provenance)
+}
+
+func messageBatch(path string, messages []Message) batch {
+	q := url.Values{}
+	if slices.ContainsFunc(messages, func(m Message) bool { return m.Handle }) {
+		q.Set("handle", "true")
+	}
+	return batch{
 		stores: true,
-		size: func(i int) int {
-			return len(messages[i].Payload) + attributesSize(messages[i].Attributes) + len(messages[i].Provenance)
-		},
+		size:   func(i int) int { return messages[i].size() },
 		effect: func(i int) effect { return messages[i].effect() },
 		group:  func(i int) string { return messages[i].Group },
 		call: func(items []int) call {
@@ -73,15 +90,7 @@ func (c *Client) sendBatch(ctx context.Context, path string, messages []Message)
 			body := appendBatch(nil, sort, items, func(b []byte, i int) []byte { return encode(&messages[i], b) })
 			return batchCall(path, maps.Clone(q), body)
 		},
-	})
-	for i, o := range outcomes {
-		if o.err != nil {
-			results[i].Err = o.err
-			continue
-		}
-		results[i].Sent = Sent{ID: o.id, Duplicate: messages[i].isDuplicate(o.status), Handle: o.handle, Attempts: o.attempts}
 	}
-	return results, err
 }
 
 // SettleBatch performs any number of lease operations, such as acks and nacks, in requests of up to 1,000.
@@ -142,6 +151,14 @@ type batch struct {
 	failedGroups map[string]bool // groups with an item that failed and will not be retried
 }
 
+// beginCall makes the items one call, if they are messages. The caller must end it.
+func (b *batch) beginCall(c *Client, items []int) {
+	if b.stores {
+		b.send = c.beginSend(!slices.ContainsFunc(items, func(i int) bool { return b.effect(i) == everyTime }))
+		b.first = items[0]
+	}
+}
+
 // failGroup records that item i has failed permanently, so that the later items of its group are not sent.
 func (b *batch) failGroup(i int) {
 	if group := b.group(i); group != "" {
@@ -191,11 +208,8 @@ func (c *Client) runPart(ctx context.Context, b batch, items []int, outcomes []i
 	for _, i := range items {
 		outcomes[i].err = errNotSent
 	}
-	if b.stores {
-		b.send = c.beginSend(!slices.ContainsFunc(items, func(i int) bool { return b.effect(i) == everyTime }))
-		b.first = items[0]
-		defer b.send.end()
-	}
+	b.beginCall(c, items)
+	defer b.send.end()
 	items = b.withoutFailedGroups(items, outcomes)
 	p := c.newPace()
 	p.send = b.send

@@ -41,7 +41,7 @@ func consumeFakeQueue(t *testing.T, workers int) *fakeQueue {
 		t.Fatal(err)
 	}
 	consumer := Consumer{
-		Client: c, Queue: "q", Workers: workers,
+		Client: c, Queue: "q", Workers: workers, NoPrefetch: true,
 		OnDeliveryError: func(d *Delivery, _ error) { q.reports <- d.Lease },
 		Handle: func(_ context.Context, d *Delivery) error {
 			n, _ := strconv.Atoi(d.Lease)
@@ -153,8 +153,8 @@ func (q *fakeQueue) wantRequests(sizes ...int) (requests []settleRequest) {
 // that the consumer must wait before it sends another. It returns those requests.
 func (q *fakeQueue) occupy() []settleRequest {
 	q.t.Helper()
-	q.finish(0, maxSettleRequests)
-	return q.wantRequests(slices.Repeat([]int{1}, maxSettleRequests)...)
+	q.finish(0, maxSharedRequests)
+	return q.wantRequests(slices.Repeat([]int{1}, maxSharedRequests)...)
 }
 
 func (q *fakeQueue) wantLeased(total int) {
@@ -216,10 +216,10 @@ func TestSharedSettlementsHaveTheirOwnOutcomes(t *testing.T) {
 func TestSlowRequestsDoNotHoldUpSettlements(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const waiting = maxBatchItems + 2
-		q := consumeFakeQueue(t, maxSettleRequests+waiting)
+		q := consumeFakeQueue(t, maxSharedRequests+waiting)
 		q.occupy()
-		q.finish(maxSettleRequests, waiting)
-		time.Sleep(maxSettleWait)
+		q.finish(maxSharedRequests, waiting)
+		time.Sleep(maxSharingWait)
 		q.wantRequests(2, maxBatchItems)
 	})
 }

@@ -86,15 +86,16 @@ func (c *Client) inSpool(path string) string {
 // outcome, the error's outcome is also [Unknown], because that attempt may have taken effect or may still
 // do so.
 func (c *Client) do(ctx context.Context, k call) (*response, error) {
-	var attempts attemptLog
 	p := c.newPace()
 	p.send = k.send
-	for {
-		a, err := c.attempt(ctx, p, k)
-		if err == nil {
-			a.attempts = p.attempts
-			return a, nil
-		}
+	a, err := c.attempt(ctx, p, k)
+	return c.retry(ctx, p, k, a, err)
+}
+
+// retry is [Client.do] for a request whose first attempt has had the result a or err.
+func (c *Client) retry(ctx context.Context, p *pace, k call, a *response, err *Error) (*response, error) {
+	var attempts attemptLog
+	for err != nil {
 		attempts.record(err, p)
 		k.send.noteFailure(err)
 		callerHandles := k.ownRateWait && err.Kind == RateLimited
@@ -106,7 +107,10 @@ func (c *Client) do(ctx context.Context, k call) (*response, error) {
 			c.noteNoRoom(ctx, k.header.Get(headerLease), err)
 			return nil, gaveUp(err, p.attempts, attempts.unknown)
 		}
+		a, err = c.attempt(ctx, p, k)
 	}
+	a.attempts = p.attempts
+	return a, nil
 }
 
 const paramRepeatable = "repeatable"
@@ -297,7 +301,8 @@ func (c *Client) attempt(ctx context.Context, p *pace, k call) (*response, *Erro
 	if err != nil {
 		err.repeatable = k.query.Has(paramRepeatable)
 	}
-	if err == nil && a.failOver || err != nil && shouldFailOver(err) && !errors.Is(ctx.Err(), context.Canceled) {
+	cancelled := errors.Is(orTimeout(ctx, ctx.Err()), context.Canceled)
+	if err == nil && a.failOver || err != nil && shouldFailOver(err) && !cancelled {
 		if address == current {
 			c.node.CompareAndSwap(node, node+1) // Advance by one node only, even if many concurrent requests failed.
 		}

@@ -47,8 +47,8 @@ const (
 // Consumer receives messages from a queue and passes each to a handler, renewing the lease while the
 // handler runs. Delivery is at least once, so the handler must be idempotent.
 //
-// One receive request fetches messages for all idle workers, and settlements and renewals share requests. A
-// message is leased only if a worker is idle, and the consumer never waits for a batch to fill.
+// One receive request fetches messages for all idle workers, and settlements and renewals share requests. If the
+// handler is fast, the consumer also prefetches what it can finish in about 50 ms. It never waits for a batch to fill.
 //
 // No callback can stop a consumer. The consumer survives a panic or runtime.Goexit in any callback, and
 // waits at most two seconds for each callback other than Handle.
@@ -78,6 +78,9 @@ type Consumer struct {
 	DrainFor time.Duration // how long handlers may continue at shutdown; the default is DefaultDrainFor
 	OnError  func(error)   // OnError receives the errors that do not end Run, perhaps concurrently. By default, they go to the standard logger.
 
+	// NoPrefetch makes the consumer hold at most one message for each worker, however fast the handler is.
+	NoPrefetch bool
+
 	// OnDeliveryError, if set, is called instead of OnError for errors that concern one message.
 	OnDeliveryError func(d *Delivery, err error)
 
@@ -104,8 +107,9 @@ type consumerRun struct {
 	waiting   context.Context // ends when the remaining handlers are abandoned
 	tasks     sync.WaitGroup
 	slots     *slots
-	settler   *settler
 	renewer   *renewer
+
+	settlements sharer[Settle]
 
 	hasReceived atomic.Bool // whether a receive has succeeded, even without a message
 }
@@ -134,51 +138,69 @@ func (c *Consumer) Run(ctx context.Context) error {
 	defer cancelPolls()
 	r := &consumerRun{
 		Consumer: c, receiving: receiving, working: working, waiting: waiting,
-		slots: newSlots(max(c.Workers, 1)), settler: newSettler(ctx), renewer: newRenewer(),
+		slots: newSlots(max(c.Workers, 1), !c.NoPrefetch), renewer: newRenewer(),
 	}
 	c.Client.runs.Store(r, true)
 	defer c.Client.runs.Delete(r)
 	renewing, stopRenewing := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopRenewing()
 	go r.renewer.run(renewing)
-	var rejection error
-	var once sync.Once
+	defer r.tasks.Wait()
 	for {
-		taken := r.slots.beginReceive(receiving)
-		if taken == 0 {
-			r.tasks.Wait()
-			return rejection
+		wanted := r.slots.awaitDemand(receiving)
+		if wanted.count == 0 {
+			return nil
 		}
+		deliveries, err := r.next(polling, wanted)
+		if err != nil {
+			stop()
+			if r.slots.holdsAny() {
+				r.reportOutage(fmt.Errorf("no more messages can be received, so the worker stops after its running jobs: %w", err), true)
+			}
+			return err
+		}
+		r.start(r.keepAll(deliveries))
+	}
+}
+
+// start gives each message to a handler, in order, and releases those for which none becomes idle in time. The next
+// receive waits for that, so the handlers that it counts as idle stay idle until its messages arrive.
+func (r *consumerRun) start(leases []*keptLease) {
+	r.slots.hold(len(leases))
+	patience, cancel := context.WithTimeout(r.receiving, startWithin)
+	defer cancel()
+	for len(leases) > 0 && r.slots.awaitHandler(patience) {
+		l := leases[0]
+		leases = leases[1:]
+		r.tasks.Go(func() { r.run(l) })
+	}
+	for _, l := range leases {
+		r.slots.stopPrefetching()
 		r.tasks.Go(func() {
-			deliveries, err := r.next(polling, taken)
-			limited := errors.Is(err, RateLimited)
-			if err != nil && !limited {
-				stop()
-				once.Do(func() {
-					if rejection = err; r.slots.busy(taken) {
-						r.reportOutage(fmt.Errorf("no more messages can be received, so the worker stops after its running jobs: %w", err), true)
-					}
-				})
-			}
-			for _, d := range deliveries {
-				r.tasks.Go(func() {
-					r.process(d)
-					r.slots.release()
-				})
-			}
-			r.slots.endReceive(taken, len(deliveries), limited)
+			l.settle(Settle{Op: OpRelease})
+			r.slots.settled()
 		})
 	}
 }
 
-// next polls for up to count messages. All attempts carry the same random receive key, for which the
+// run processes a message that has a handler. The handler does not wait for the ack.
+func (r *consumerRun) run(l *keptLease) {
+	began := time.Now()
+	needsAck := r.process(l)
+	r.slots.finish(time.Since(began))
+	if needsAck {
+		l.settle(Settle{Op: OpAck})
+	}
+	r.slots.settled()
+}
+
+// next polls for messages. All attempts carry the same random receive key, for which the
 // server returns the same leases again. A retry therefore gets the messages of a lost response.
 //
 // next returns when it gets messages, when it is certain that no attempt leased a message, when an error
 // is permanent, or when the shutdown begins. If the queue is rate limited, next first waits for the limit,
-// but at most for maxRatePause. It then returns [RateLimited], unless an earlier attempt may have leased
-// messages.
-func (r *consumerRun) next(polling context.Context, count int) ([]*Delivery, error) {
+// but at most for maxRatePause.
+func (r *consumerRun) next(polling context.Context, wanted demand) ([]*Delivery, error) {
 	c, key := r.fastFailoverClient(failoverAfter), rand.Text()
 	unresolved := false // whether an attempt without a response may have leased messages
 	reported, rejections := false, 0
@@ -187,7 +209,7 @@ func (r *consumerRun) next(polling context.Context, count int) ([]*Delivery, err
 		c.config.RetryFor = errorPause
 	}
 	for r.receiving.Err() == nil {
-		deliveries, retried, err := r.poll(polling, c, key, count)
+		deliveries, retried, err := r.poll(polling, c, key, wanted)
 		unresolved = unresolved || retried || errors.Is(err, Unknown)
 		if rejections++; !mayBeFromGateway(err) {
 			rejections = 0
@@ -205,7 +227,7 @@ func (r *consumerRun) next(polling context.Context, count int) ([]*Delivery, err
 			e, _ := errors.AsType[*Error](err)
 			sleep(r.receiving, min(cmp.Or(e.RetryAfter, errorPause), maxRatePause))
 			if !unresolved {
-				return nil, err
+				return nil, nil
 			}
 		default:
 			r.reportOutage(err, !reported)
@@ -227,11 +249,11 @@ var errExpiredOnArrival = fmt.Errorf("the message was not processed, because it 
 
 // poll makes one receive request. The retried result reports whether the request took more than one
 // attempt.
-func (r *consumerRun) poll(ctx context.Context, c *Client, key string, count int) (deliveries []*Delivery, retried bool, err error) {
-	o := ReceiveOptions{Wait: pollWait, LeaseFor: min(r.LeaseFor, longestLease)}
+func (r *consumerRun) poll(ctx context.Context, c *Client, key string, wanted demand) (deliveries []*Delivery, retried bool, err error) {
+	o := ReceiveOptions{Wait: pollWait, LeaseFor: min(r.LeaseFor, longestLease), Ahead: wanted.ahead}
 	k := c.receiveCall(r.Queue, "/recv", o)
-	if count > 1 {
-		k = c.receiveBatchCall(r.Queue, count, o)
+	if wanted.count+wanted.ahead > 1 {
+		k = c.receiveBatchCall(r.Queue, wanted.count, o)
 	}
 	k = k.keyed(key)
 	k.retrying, k.ownRateWait = r.receiving, true
@@ -300,34 +322,33 @@ func mayBeFromGateway(err error) bool {
 	return ok && !temporary(err) && e.Kind == "" && e.Status > http.StatusBadRequest
 }
 
-// process runs the handler for one delivery and settles it.
-func (r *consumerRun) process(d *Delivery) {
-	l := r.keep(d)
+// process runs the handler for one delivery. It settles the message, unless that needs an ack.
+func (r *consumerRun) process(l *keptLease) (needsAck bool) {
+	d := l.delivery
 	l.awaitConfirmation()
 	if l.lost() {
 		l.close()
 		r.report(d, errExpiredOnArrival)
-		return
+		return false
 	}
 	if r.receiving.Err() != nil {
 		l.settle(Settle{Op: OpRelease})
-		return
+		return false
 	}
 	err := r.handle(l.ctx, d)
 	if errors.Is(err, ErrSettled) {
 		l.close()
-		return
+		return false
 	}
 	if l.settledByHandler() {
 		l.close()
 		if err != nil {
 			r.report(d, err)
 		}
-		return
+		return false
 	}
 	if err == nil || isDuplicate(d, err) { // Try the ack even if the lease seems lost, because only the cluster knows for certain.
-		l.settle(Settle{Op: OpAck})
-		return
+		return true
 	}
 	if l.lost() {
 		l.close()
@@ -335,7 +356,7 @@ func (r *consumerRun) process(d *Delivery) {
 		if _, panicked := errors.AsType[*panicError](err); panicked {
 			r.report(d, err)
 		}
-		return
+		return false
 	}
 	defer r.report(d, err) // Report the error last, so that a slow callback does not delay the fail, release or nack.
 	switch _, permanent := errors.AsType[permanentError](err); {
@@ -348,6 +369,7 @@ func (r *consumerRun) process(d *Delivery) {
 	default:
 		r.retry(l, d, err)
 	}
+	return false
 }
 
 // retry nacks a message so that it is delivered again after a backoff.

@@ -91,12 +91,24 @@ func failoverWithin(left time.Duration) time.Duration {
 	return min(max(left/6, minFailoverAfter), failoverAfter)
 }
 
-func (r *consumerRun) keep(d *Delivery) *keptLease {
-	attemptTimeout := failoverAfter
-	if !d.end.IsZero() {
-		attemptTimeout = failoverWithin(time.Until(d.end))
+// keepAll begins to renew the leases of one response.
+func (r *consumerRun) keepAll(deliveries []*Delivery) (leases []*keptLease) {
+	if len(deliveries) == 0 {
+		return nil
 	}
-	l := &keptLease{run: r, delivery: d, client: r.fastFailoverClient(attemptTimeout)}
+	attemptTimeout := failoverAfter
+	if end := deliveries[0].end; !end.IsZero() {
+		attemptTimeout = failoverWithin(time.Until(end))
+	}
+	c := r.fastFailoverClient(attemptTimeout)
+	for _, d := range deliveries {
+		leases = append(leases, r.keep(c, d))
+	}
+	return leases
+}
+
+func (r *consumerRun) keep(c *Client, d *Delivery) *keptLease {
+	l := &keptLease{run: r, delivery: d, client: c}
 	l.ctx, l.cancel = context.WithCancelCause(context.WithValue(r.working, leaseKey{}, l))
 	if inDoubt := !d.end.IsZero() && d.age >= time.Until(d.end); inDoubt {
 		l.confirmed = make(chan struct{}, 1)
@@ -151,9 +163,9 @@ func (l *keptLease) settle(s Settle) {
 	ctx, cancel := withGrace(l.ctx, settleGrace)
 	defer cancel()
 	s.Lease = l.delivery.Lease
-	err := l.run.settler.settle(ctx, l.client, s)
+	err := l.trySettle(ctx, s)
 	for tries := 1; mayYetSucceed(err, tries) && sleep(ctx, errorPause); tries++ {
-		err = l.run.settler.settle(ctx, l.client, s)
+		err = l.trySettle(ctx, s)
 	}
 	switch {
 	case err == nil:
@@ -165,6 +177,17 @@ func (l *keptLease) settle(s Settle) {
 	case !errors.Is(err, Unknown) || !errors.Is(err, StaleToken):
 		l.run.report(l.delivery, fmt.Errorf("%w: %w", ErrLeaseLost, err))
 	}
+}
+
+// trySettle is like [Client.Settle], but shares its first attempt with the consumer's other settlements.
+func (l *keptLease) trySettle(ctx context.Context, s Settle) error {
+	p := l.client.newPace()
+	first := l.run.settlements.share(ctx, p, operation[Settle]{item: s, batch: l.client.settleBatch})
+	if first.succeeded() {
+		return nil
+	}
+	_, err := l.client.resume(ctx, p, l.client.settleCall(s), first)
+	return err
 }
 
 // mayYetSucceed reports whether a settlement that has failed so many times deserves another try.

@@ -1,10 +1,12 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
+	"maps"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -50,6 +52,8 @@ const (
 	headerFirstCreated = "Spooler-First-Created-At"
 
 	typePayload = "application/octet-stream"
+
+	maxSharedMessage = 16 << 10 // the size of the largest message that shares a request
 
 	maxKeyText = 256 // the longest deduplication key that the API accepts as text
 
@@ -161,16 +165,53 @@ type Sent struct {
 
 // Send stores a message once. It retries until the outcome is known or [Config.RetryFor] has passed. Until a
 // cluster's upgrade from 0.10.0 is finished, only a message with a key is retried after an unknown outcome.
+//
+// Concurrent sends to a queue share requests. Each keeps its own result, and a lone send waits for nobody.
 func (c *Client) Send(ctx context.Context, queue string, m Message) (Sent, error) {
 	return c.wrapSend(ctx, operationSend, queue, m, func(ctx context.Context, m Message) (Sent, error) {
-		return c.send(ctx, c.queuePath(queue)+"/send", m)
+		path := c.queuePath(queue) + "/send"
+		if ctx.Err() == nil && c.mayShare(&m) {
+			return c.sendShared(ctx, path, m)
+		}
+		return c.send(ctx, path, m)
 	})
+}
+
+// mayShare reports whether a message is small, and means the same in a batch. A transport of the user's may
+// read the caller's context, for example to add its trace.
+func (c *Client) mayShare(m *Message) bool {
+	_, ownTransport := c.config.Transport.(*nodeTransport)
+	isPlain := !m.Handle && len(m.Provenance) == 0 && m.size() <= maxSharedMessage
+	isValid := m.hasValidHash() && checkAttributes(m.Attributes) == nil
+	return ownTransport && isPlain && isValid && m.fitsHeaders()
+}
+
+func (m *Message) fitsHeaders() bool {
+	return len(m.Attributes) == 0 || len(encodeAttributes(m.Attributes)) <= maxAttributesHeader
+}
+
+func (c *Client) sendShared(ctx context.Context, path string, m Message) (Sent, error) {
+	own := m
+	own.Payload = bytes.Clone(m.Payload)
+	own.Attributes = maps.Clone(m.Attributes)
+	p := c.newPace()
+	first := c.sends.share(ctx, p, operation[Message]{
+		lane: path, item: own, size: m.size(),
+		batch: func(messages []Message) batch { return messageBatch(path+"-batch", messages) },
+	})
+	if first.succeeded() {
+		return Sent{ID: first.outcome.id, Duplicate: m.isDuplicate(first.outcome.status), Attempts: 1}, nil
+	}
+	k := m.call(path)
+	k.send = c.beginSend(k.effect == once)
+	defer k.send.end()
+	return m.sent(c.resume(ctx, p, k, first))
 }
 
 // send posts a message to the send path of a queue or the publish path of a topic.
 func (c *Client) send(ctx context.Context, path string, m Message) (Sent, error) {
-	k := m.call(path)
-	if len(k.header.Get(headerAttributes)) <= maxAttributesHeader && len(m.Provenance) == 0 {
+	if m.fitsHeaders() && len(m.Provenance) == 0 {
+		k := m.call(path)
 		k.send = c.beginSend(k.effect == once)
 		defer k.send.end()
 		return c.post(ctx, k, m)
@@ -250,7 +291,11 @@ func (c *Client) post(ctx context.Context, k call, m Message) (Sent, error) {
 	if err := checkAttributes(m.Attributes); err != nil {
 		return Sent{}, invalid(err)
 	}
-	a, err := c.do(ctx, k)
+	return m.sent(c.do(ctx, k))
+}
+
+// sent returns the result of a request that has carried only this message.
+func (m *Message) sent(a *response, err error) (Sent, error) {
 	if err != nil {
 		return Sent{}, err
 	}

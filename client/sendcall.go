@@ -99,8 +99,15 @@ func (s *sendCall) end() {
 	}
 }
 
+func (s *sendCall) currentName() string {
+	if s == nil {
+		return ""
+	}
+	return s.name
+}
+
 // isNamed reports whether the cluster would recognize a repeat of the latest attempt by its name.
-func (s *sendCall) isNamed() bool { return s != nil && s.name != "" }
+func (s *sendCall) isNamed() bool { return s.currentName() != "" }
 
 // needsNoWindow reports whether a retry is safe however late it comes.
 func (s *sendCall) needsNoWindow() bool {

@@ -1,93 +1,145 @@
 package client
 
 import (
+	"cmp"
 	"context"
-	"runtime"
 	"sync"
+	"time"
 )
 
-// maxReceives limits a consumer's concurrent batch receives. More concurrent receives would only make each
-// batch smaller.
-const maxReceives = 4
+const (
+	// prefetchFor is for how long a consumer's prefetched messages should keep its handlers busy.
+	prefetchFor = 50 * time.Millisecond
+	// startWithin is how long a prefetched message may wait for a handler before it is released.
+	startWithin = 250 * time.Millisecond
+)
 
-// slots tracks how many more messages a consumer can handle, with one slot for each message. A receive
-// takes its slots before it starts, and a slot stays taken until the consumer ends its message's lease,
-// for example with an ack. The consumer therefore never leases a message that it cannot start to handle.
+// slots decides how many messages a consumer receives, and when each may start. Only one goroutine may wait on it.
 //
-// The field window limits the number of concurrent receives, so that this number depends on the supply of
-// messages and not on the number of slots. A receive that gets messages raises the limit by one, and an
-// empty receive halves it.
+// A message is held from its arrival until it is settled, and keeps a handler from its start until [slots.finish]. With
+// nothing ahead, a consumer holds at most one message for each handler.
 type slots struct {
-	total int
-	batch *batchLimit // starts at one message, whose download shows how many the link can carry
+	handlers int
+	prefetch bool
+	batch    *batchLimit // starts at one message, whose download shows how many the link can carry
+	changed  chan struct{}
 
-	mu       sync.Mutex
-	changed  sync.Cond
-	free     int
-	window   int // how many receives may run at a time; at least 1
-	receives int
-	limited  bool // whether the latest receive hit the rate limit
+	mu    sync.Mutex
+	idle  int
+	held  int
+	ahead int           // how many messages may wait for a handler
+	usual time.Duration // a moving average of how long a message keeps its handler
 }
 
-func newSlots(total int) *slots {
-	s := &slots{total: total, batch: newBatchLimit(1, 1, maxBatchItems), free: total, window: 1}
-	s.changed.L = &s.mu
-	return s
-}
-
-// beginReceive waits until a receive may start, and takes free slots for it. Each slot lets the receive
-// lease one message. beginReceive returns the number of slots taken, or 0 if ctx has ended during the
-// wait. Only one goroutine may call it.
-func (s *slots) beginReceive(ctx context.Context) int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for s.free == 0 || s.receives >= s.window {
-		s.changed.Wait()
+func newSlots(handlers int, prefetch bool) *slots {
+	return &slots{
+		handlers: handlers, prefetch: prefetch, idle: handlers,
+		batch: newBatchLimit(1, 1, maxBatchItems), changed: make(chan struct{}, 1),
 	}
-	s.mu.Unlock()
-	// One request can ack several messages. Yield, so that all their slots become free and this receive can
-	// ask for a larger batch.
-	runtime.Gosched()
-	s.mu.Lock()
-	if ctx.Err() != nil {
-		return 0
+}
+
+// demand is the size of a receive.
+type demand struct {
+	count int // the messages that start at once
+	ahead int // the messages that may follow them
+}
+
+// awaitDemand waits until the consumer can start a message. It returns the zero demand once ctx has ended.
+func (s *slots) awaitDemand(ctx context.Context) demand {
+	for ctx.Err() == nil {
+		if d := s.demand(); d.count > 0 {
+			return d
+		}
+		s.awaitChange(ctx)
 	}
-	taken := min(s.free, s.batch.get())
-	s.free -= taken
-	s.receives++
-	return taken
+	return demand{}
 }
 
-// endReceive records the end of a receive that asked for taken messages and got filled. It frees the slots
-// (one per message) that stayed unused, and adjusts how many receives may run at a time.
-func (s *slots) endReceive(taken, filled int, limited bool) {
+func (s *slots) demand() demand {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	switch {
-	case filled == 0:
-		s.window = max(s.window/2, 1)
-	// Allow one more concurrent receive, unless the previous receive hit the rate limit. Under a rate limit,
-	// getting a message does not show that additional receives would get any.
-	case !s.limited:
-		s.window = min(s.window+1, maxReceives)
+	// The acks of one batch may be in flight while the next batch arrives.
+	room := min(s.handlers+2*s.ahead-s.held, s.batch.get())
+	count := min(s.idle, room)
+	return demand{count: count, ahead: min(s.ahead, room-count)}
+}
+
+func (s *slots) awaitChange(ctx context.Context) {
+	select {
+	case <-s.changed:
+	case <-ctx.Done():
 	}
-	s.limited = limited
-	s.free += taken - filled
-	s.receives--
-	s.changed.Signal()
 }
 
-// busy reports whether more slots are taken than the given number.
-func (s *slots) busy(own int) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.total-s.free > own
+func (s *slots) signal() {
+	select {
+	case s.changed <- struct{}{}:
+	default:
+	}
 }
 
-// release frees the slot of one message.
-func (s *slots) release() {
+// hold counts messages that have arrived.
+func (s *slots) hold(messages int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.free++
-	s.changed.Signal()
+	s.held += messages
+}
+
+// holdsAny reports whether a message is not settled yet.
+func (s *slots) holdsAny() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.held > 0
+}
+
+// awaitHandler takes an idle handler, and reports false if ctx ends while there is none.
+func (s *slots) awaitHandler(ctx context.Context) bool {
+	for !s.takeHandler() {
+		if ctx.Err() != nil {
+			return false
+		}
+		s.awaitChange(ctx)
+	}
+	return true
+}
+
+func (s *slots) takeHandler() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.idle == 0 {
+		return false
+	}
+	s.idle--
+	return true
+}
+
+// finish frees the handler that a message has kept for so long. Each message raises the prefetch by at most one, so
+// that a few quick ones among slow ones fetch little.
+func (s *slots) finish(took time.Duration) {
+	defer s.signal()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.idle++
+	if !s.prefetch {
+		return
+	}
+	s.usual = cmp.Or(s.usual, took)
+	s.usual += (took - s.usual) / 16
+	eachFinishes := int(prefetchFor / max(s.usual, time.Microsecond))
+	s.ahead = min(s.ahead+1, s.handlers*eachFinishes, maxBatchItems)
+}
+
+// stopPrefetching records that the handlers have not kept up.
+func (s *slots) stopPrefetching() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.ahead = 0
+}
+
+// settled records that the consumer has ended a message's lease.
+func (s *slots) settled() {
+	defer s.signal()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.held--
 }

@@ -43,7 +43,7 @@ func TestWorkers(t *testing.T) {
 			for _, k := range kinds {
 				for name, scenario := range map[string]func(*testing.T, kind, target){
 					"outage": outage, "poison": poison, "lost-responses": lostResponses, "stops": stopsUnderLoad,
-					"drain": drainDeadline, "suspension": suspension, "renewals": sharedRenewals,
+					"drain": drainDeadline, "suspension": suspension, "renewals": sharedRenewals, "crash": crashFailsOnlyWhatRan,
 				} {
 					each.runInTurn(name+"/"+k.name, func(t *testing.T) { scenario(t, k, on) })
 				}
@@ -55,8 +55,12 @@ func TestWorkers(t *testing.T) {
 					"slow-download": slowDownload, "stop-during-download": stopDuringDownload, "cannot-work": cannotWork, "fatal": fatalMessage,
 					"hanging-tenant": hangingTenant, "hanging-first-job": hangingFirstJob, "urgent-first": urgentFirst,
 					"packet-loss": packetLoss, "gateway-error": gatewayError, "frozen": frozenDuringPoll, "short-freeze": shortFreeze,
+					"slow-jobs": slowJobsGetNothingAhead,
 				} {
 					each.runInTurn(name+"/"+k.name, func(t *testing.T) { scenario(t, k, on) })
+				}
+				if k.name != "shell" { // On a busy machine, no command is fast enough.
+					each.runInTurn("prefetch/"+k.name, func(t *testing.T) { prefetchedMessagesReturn(t, k, on) })
 				}
 				if k.name == urlKind {
 					each.runInTurn("broken-service/"+k.name, func(t *testing.T) { brokenService(t, k, on) })

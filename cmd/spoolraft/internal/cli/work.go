@@ -19,6 +19,7 @@ import (
 type workFlags struct {
 	remote
 	concurrency  int
+	noPrefetch   bool
 	commandLimit term.Seconds
 	drain        term.Seconds
 	lease        term.Seconds
@@ -82,6 +83,7 @@ end of --drain-timeout, stops them and releases their messages without counting 
 	}
 	f := c.Flags()
 	f.IntVar(&w.concurrency, "concurrency", 1, "how many commands or requests run at a time")
+	f.BoolVar(&w.noPrefetch, "no-prefetch", false, "lease a message only when it can start, even if jobs are fast")
 	f.StringVar(&w.url, "url", "", "post each message to this `URL` instead of running a command")
 	f.StringArrayVar(&w.headers, "header", nil, "add a `header`, like 'Name: value', to each request of --url; repeatable")
 	f.StringVar(&w.urlFile, "url-file", "", "like --url, but read the URL from this `file`, which keeps its secrets out of the process list")
@@ -120,7 +122,7 @@ func (w *workFlags) run(c *cobra.Command, api *client.Client, args []string) err
 	}
 
 	w.worker.Config = worker.Config{
-		Spool: w.spool, Queue: args[0], Command: args[1:], Service: service, Concurrency: w.concurrency,
+		Spool: w.spool, Queue: args[0], Command: args[1:], Service: service, Concurrency: w.concurrency, NoPrefetch: w.noPrefetch,
 		Lease: time.Duration(w.lease), Drain: time.Duration(w.drain), Timeout: time.Duration(w.commandLimit),
 		Linger: time.Duration(w.linger),
 		Stdout: c.OutOrStdout(), Stderr: c.ErrOrStderr(), JSON: w.json,

@@ -37,6 +37,7 @@ type Config struct {
 	Spool, Queue string
 	Service      *push.Service // nil if the worker runs Command
 	Concurrency  int
+	NoPrefetch   bool
 	Lease, Drain time.Duration
 
 	Command         []string
@@ -80,7 +81,7 @@ func (w *Worker) Run(ctx context.Context, api *client.Client) error {
 	}
 
 	consumer := client.Consumer{
-		Client: api, Queue: w.Queue, Workers: w.Concurrency,
+		Client: api, Queue: w.Queue, Workers: w.Concurrency, NoPrefetch: w.NoPrefetch,
 		LeaseFor:        w.Lease,
 		DrainFor:        max(w.Drain, time.Nanosecond), // Zero would select the default.
 		AbandonAfter:    stopJobWithin,

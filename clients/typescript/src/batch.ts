@@ -36,6 +36,21 @@ export function outcomeAt(outcomes: Outcomes | Failure, index: number): Success 
   return outcomes instanceof Failure ? outcomes : outcomes[index];
 }
 
+/** Returns the leading items that fit into `limit` bytes and pass the proxy, and always at least one. */
+export function fitting<T extends { size: number }>({ proxyLimit }: Transport, items: T[], limit: number): T[] {
+  let size = 0;
+  return items.filter((item, i) => {
+    size += item.size;
+    return i === 0 || (size <= limit && size + (i + 1) * ITEM_WEIGHT <= proxyLimit);
+  });
+}
+
+/** Makes later requests smaller than one that a proxy has refused. */
+export function noteTooLarge(transport: Transport, items: { size: number }[]): void {
+  const weight = items.reduce((sum, item) => sum + item.size + ITEM_WEIGHT, 0);
+  transport.proxyLimit = Math.min(transport.proxyLimit, weight / 2);
+}
+
 /** Runs values in as many requests as they need. */
 export class Batch<T> {
   readonly #failedGroups = new Set<string | undefined>();
@@ -61,7 +76,7 @@ export class Batch<T> {
     );
     let outage: SpoolraftError | undefined;
     for (let start = 0; start < items.length && !outage; ) {
-      const part = this.#fitting(items.slice(start, start + MAX_ITEMS), this.transport.batchBytes.size);
+      const part = fitting(this.transport, items.slice(start, start + MAX_ITEMS), this.transport.batchBytes.size);
       start += part.length;
       for (const [position, item] of part.entries()) item.position = position;
       const keyed = part.every((item) => item.idempotent);
@@ -69,15 +84,6 @@ export class Batch<T> {
     }
     const unsent = `It was not sent, because an earlier request of the batch failed${outage ? `: ${outage.message}` : "."}`;
     return items.map((item) => item.result ?? new UnavailableError(unsent));
-  }
-
-  /** Returns the leading items that fit into `limit` bytes and pass the proxy, and always at least one. */
-  #fitting(items: Item<T>[], limit: number): Item<T>[] {
-    let size = 0;
-    return items.filter((item, i) => {
-      size += item.size;
-      return i === 0 || (size <= limit && size + (i + 1) * ITEM_WEIGHT <= this.transport.proxyLimit);
-    });
   }
 
   #withoutFailedGroups(items: Item<T>[]): Item<T>[] {
@@ -95,11 +101,10 @@ export class Batch<T> {
     let pending = this.#withoutFailedGroups(part);
     while (pending.length > 0) {
       // A request that has failed may have been too large for the link.
-      const sent = this.#fitting(pending, pace.attempts === 1 ? Infinity : transport.batchBytes.size);
+      const sent = fitting(transport, pending, pace.attempts === 1 ? Infinity : transport.batchBytes.size);
       const outcomes = await this.#attempt(sent, pace, send);
       if (outcomes instanceof Failure && outcomes.tooLargeForProxy && sent.length > 1) {
-        const weight = sent.reduce((sum, item) => sum + item.size + ITEM_WEIGHT, 0);
-        transport.proxyLimit = Math.min(transport.proxyLimit, weight / 2);
+        noteTooLarge(transport, sent);
         continue;
       }
       const { repeat, last } = this.#record(sent, outcomes, pace, send);

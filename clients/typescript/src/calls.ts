@@ -53,6 +53,8 @@ export class Sessions {
 export class SendCall {
   name = "";
   #inDoubt = false;
+  /** The position of a single message in the call that has this name. */
+  #position = 0;
   /** It is taken with the name, so that a call which waits for its turn holds none. */
   #session: Session | undefined;
 
@@ -75,11 +77,23 @@ export class SendCall {
     if (!ticket) return;
     this.#session = this.free.pop() ?? new Session();
     this.#session.number++;
+    this.#position = 0;
     this.name = `ticket=${ticket}; id=${randomUUID()}; session=${this.#session.name}; number=${this.#session.number}`;
   }
 
+  /**
+   * Continues for one message of a shared request, which has failed with `error`. The session of that request is never
+   * used again, because its next call would replace the record on which this one relies.
+   */
+  takeOver(shared: SendCall, position: number, error: SpoolraftError): void {
+    shared.#session = undefined;
+    this.name = shared.name;
+    this.#position = position;
+    this.note(error);
+  }
+
   /** Names a request with the messages at these ascending positions of the call. */
-  header(positions: readonly number[] = []): string {
+  header(positions: readonly number[] = [this.#position]): string {
     if (positions.every((position, i) => position === i)) return this.name;
     const firsts = positions.filter((position, i) => positions[i - 1] !== position - 1);
     const lasts = positions.filter((position, i) => positions[i + 1] !== position + 1);

@@ -4,11 +4,12 @@ import { Batch } from "./batch.js";
 import { checkMs, checkOptions } from "./check.js";
 import { Delivery } from "./delivery.js";
 import { BatchError, requestError, SpoolraftError } from "./errors.js";
-import { type Encoded, encode, type Message, type MessageOptions, type Sent } from "./message.js";
+import { type Encoded, encode, type Message, type MessageOptions, type Sent, sentAs, sizeOf } from "./message.js";
 import { sendThrough } from "./middleware.js";
 import { Receive } from "./receive.js";
 import type { Destination, Settle } from "./requests.js";
 import { ERROR_PAUSE } from "./retry.js";
+import { Sender } from "./sender.js";
 import { clamp, now, sleepUntil } from "./time.js";
 
 const MAX_ATTRIBUTES_HEADER = 2048;
@@ -47,6 +48,8 @@ export interface Settlement {
  * `P` maps the names of queues and topics to their payload types, as in `new Client<{ orders: Order }>()`.
  */
 export class Client<P extends object = AnyPayloads> extends Admin<P> {
+  readonly #sender = new Sender(this.transport, this.requests);
+
   /** Stores a message once, with retries. Strings and bytes are stored as they are, and any other payload as JSON. */
   async send<Q extends Name<P>>(queue: Q, payload: P[Q], options?: SendOptions): Promise<Sent> {
     return this.#send({ kind: "queue", name: queue }, payload, options);
@@ -59,7 +62,8 @@ export class Client<P extends object = AnyPayloads> extends Admin<P> {
 
   async #send(to: Destination, payload: unknown, { signal, ...options }: SendOptions = {}): Promise<Sent> {
     const [sent] = await this.#wrap(to, [{ ...options, payload }], async ([message]) => {
-      if (fitsHeaders(message)) return [await this.call(this.requests.send(to, message), { signal })];
+      checkOptions({ signal }, "signal");
+      if (fitsHeaders(message)) return [await this.#sender.send(to, message, signal)];
       return (await this.#sendBatch(to, [message], { signal })).map(orThrow<Sent>);
     });
     return sent;
@@ -103,16 +107,12 @@ export class Client<P extends object = AnyPayloads> extends Admin<P> {
     checkOptions(options, "signal");
     const single = (message: Encoded) => (fitsHeaders(message) ? this.requests.sendItem(to, message) : undefined);
     const batch = new Batch<Encoded>(this.transport, (part) => this.requests.sendBatch(to, part), options, { single });
-    const results = await batch.run(messages, ({ body, attributesHeader = "", keyed, fields }) => ({
-      size: body.length + attributesHeader.length,
-      idempotent: keyed,
-      group: fields.group,
+    const results = await batch.run(messages, (message) => ({
+      size: sizeOf(message),
+      idempotent: message.keyed,
+      group: message.fields.group,
     }));
-    return results.map((result, i) =>
-      result instanceof SpoolraftError
-        ? result
-        : { id: String(result.id), duplicate: messages[i].keyed && result.status === 200 },
-    );
+    return results.map((result, i) => (result instanceof SpoolraftError ? result : sentAs(messages[i], result)));
   }
 
   /** Leases the next message, or returns undefined if none comes in time. The lease is not renewed after the call. */

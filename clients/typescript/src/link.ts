@@ -41,6 +41,8 @@ export interface Exchange {
   idempotent: boolean;
   /** How long the server may hold it on purpose. */
   wait?: number;
+  /** It is called once the node may get the request. */
+  onLeave?: () => void;
   /** It is called repeatedly while the body of a 200 arrives. */
   onProgress?: (head: Head) => void;
   /** It changes nothing, although it is no GET. */
@@ -147,7 +149,9 @@ export class Link {
         else outgoing.write(rest.subarray(0, 2 * LARGE_BODY), (error) => error || write(rest.subarray(2 * LARGE_BODY)));
       };
       const onConnect = () => {
+        if (ended) return;
         connected = true;
+        request.onLeave?.();
         sent();
       };
 

@@ -2,6 +2,7 @@
 
 import { createHash } from "node:crypto";
 import { inspect, types } from "node:util";
+import type { Success } from "./batch.js";
 import { checkMs, checkOptions, checkText, typeOf } from "./check.js";
 import { isError } from "./errors.js";
 import { wholeSeconds } from "./time.js";
@@ -93,6 +94,16 @@ export function encode(message: Message): Encoded {
       copy && JSON.stringify(copy).replace(/[^ -~]/g, (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`),
     fields: { ...encodeKey(dedupKey), ...timing, attributes: copy, group, tenant, traceparent },
   };
+}
+
+/** Returns the bytes by which the size of a batch is limited. */
+export function sizeOf({ body, attributesHeader = "" }: Encoded): number {
+  return body.length + attributesHeader.length;
+}
+
+/** Returns the result of a message that a batch has stored. */
+export function sentAs({ keyed }: Encoded, { id, status }: Success): Sent {
+  return { id: String(id), duplicate: keyed && status === 200 };
 }
 
 function encodeTime(deliverAt: Date | undefined): string | undefined {

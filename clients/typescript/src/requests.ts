@@ -30,6 +30,8 @@ export interface Poll {
   queue: string;
   key: string;
   count: number;
+  /** How many more messages it accepts, of those that a crash cannot fail. */
+  ahead?: number;
   waitMs: number;
   leaseMs?: number;
   perGroup?: number;
@@ -170,7 +172,7 @@ export class Requests {
   }
 
   /** Always receives a batch, because headers cannot carry large attributes. */
-  receive({ queue, key, count, waitMs, leaseMs, perGroup }: Poll): Request<Grant> {
+  receive({ queue, key, count, ahead, waitMs, leaseMs, perGroup }: Poll): Request<Grant> {
     const query = {
       max: count,
       waitSeconds: wholeSeconds(waitMs),
@@ -180,7 +182,7 @@ export class Requests {
     };
     return {
       ...post(`${this.queue(queue)}/recv-batch`, readGrant, query),
-      headers: { Prefer: "wait-for-rate-limit" },
+      headers: { Prefer: "wait-for-rate-limit", "Spoolraft-Ahead": ahead || undefined },
       wait: 1000 * (query.waitSeconds ?? 0),
       finalKind: "rate_limited",
     };

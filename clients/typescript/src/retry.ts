@@ -121,8 +121,12 @@ export class Pace {
     this.timeout = Math.min(limits.firstTimeout ?? Infinity, config.timeoutMs);
   }
 
+  get aborted(): boolean {
+    return Boolean(this.limits.signal?.aborted);
+  }
+
   get end(): number {
-    return this.limits.signal?.aborted ? -Infinity : (this.limits.end?.() ?? Infinity);
+    return this.aborted ? -Infinity : (this.limits.end?.() ?? Infinity);
   }
 
   get lastStart(): number {

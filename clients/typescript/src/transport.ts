@@ -22,6 +22,14 @@ export interface Request<T> extends Exchange {
   stores?: boolean;
 }
 
+/** The state of a call that has begun. */
+interface Begun {
+  send?: SendCall;
+  history?: History;
+  /** How its first attempt has failed, if that was made already. */
+  failure?: Failure;
+}
+
 const TICKET_HEADER = "spoolraft-ticket";
 
 function readTicket({ body, headers }: Response): string | undefined {
@@ -83,18 +91,23 @@ export class Transport {
   }
 
   /** Makes a request, and retries it if that may help and cannot make it take effect twice. */
-  call<T>(request: Request<T>, pace: Pace, history = new History()): Promise<T> {
-    return this.sendCall(request.stores, request.idempotent, async (send) => {
-      for (;;) {
-        const result = await this.attempt(request, pace, send);
-        if (!(result instanceof Failure)) return result;
-        const error = history.record(result, pace);
-        if (error.kind === request.finalKind || !result.mayRetry(request.idempotent, send)) throw error;
-        if (await pace.next(result)) continue;
-        if (pace.limits.signal?.aborted) error.cause = pace.limits.signal.reason;
+  call<T>(request: Request<T>, pace: Pace, history?: History): Promise<T> {
+    return this.sendCall(request.stores, request.idempotent, (send) => this.complete(request, pace, { send, history }));
+  }
+
+  /** Makes the remaining attempts of a call. */
+  async complete<T>(request: Request<T>, pace: Pace, { send, history = new History(), failure }: Begun): Promise<T> {
+    let result = failure ?? (await this.attempt(request, pace, send));
+    while (result instanceof Failure) {
+      const error = history.record(result, pace);
+      if (error.kind === request.finalKind || !result.mayRetry(request.idempotent, send)) throw error;
+      if (!(await pace.next(result))) {
+        if (pace.aborted) error.cause = pace.limits.signal?.reason;
         throw error;
       }
-    });
+      result = await this.attempt(request, pace, send);
+    }
+    return result;
   }
 
   /** Gives `run` a call, unless its requests store no messages or are never retried. */

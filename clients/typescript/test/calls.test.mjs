@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
-import { scripted, until, withQueue } from "./rig.mjs";
+import { forward, scripted, until, withQueue } from "./rig.mjs";
 
 const CALL = "spoolraft-call";
 
@@ -16,18 +16,17 @@ async function meddled(t, spool, steps, denials = 0) {
   const calls = [];
   const waits = [];
   let asked = 0;
-  const respond = async ({ method, url, headers, body }, response) => {
+  const respond = async (request, response) => {
+    const { method, headers } = request;
     const isSend = method === "POST";
     const step = isSend ? steps[calls.push(headers[CALL]) - 1] : undefined;
     if (isSend) waits.push(headers["spoolraft-waited-ms"] > 0);
     if (step === "413") return response.writeHead(413).end();
     if (step === "forget") headers[CALL] = "ticket=1-0; id=unrecorded";
     if (step === "strip") delete headers[CALL];
-    const real = await fetch(spool.url + url, { method, headers, body: isSend ? body : undefined });
-    const bytes = Buffer.from(await real.arrayBuffer());
-    const passed = Object.fromEntries(real.headers);
-    if (!isSend && ++asked <= denials) delete passed["spoolraft-ticket"];
-    return step === "lose" ? response.destroy() : response.writeHead(real.status, passed).end(bytes);
+    const real = await forward(spool, request);
+    if (!isSend && ++asked <= denials) delete real.headers["spoolraft-ticket"];
+    return step === "lose" ? response.destroy() : response.writeHead(real.status, real.headers).end(real.body);
   };
   const { url } = await scripted(t, respond, { features: true });
   return { client: spool.connect(url), calls, waits };

@@ -1,6 +1,8 @@
 // A real server for each test, and a scripted one for what it never does.
 
 import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { buffer } from "node:stream/consumers";
@@ -46,15 +48,65 @@ export async function scripted(t, respond, { features = false } = {}) {
   return { url: `http://127.0.0.1:${server.address().port}`, requests, server };
 }
 
+/** Passes a request of a scripted server to a real one. */
+export async function forward({ url }, { method, url: path, headers, body }) {
+  const real = await fetch(url + path, { method, headers, body: body.length > 0 ? body : undefined });
+  return {
+    status: real.status,
+    headers: Object.fromEntries(real.headers),
+    body: Buffer.from(await real.arrayBuffer()),
+  };
+}
+
 /** Starts a proxy that forwards every request, and passes the response on unless `lose` says otherwise. */
-export function proxy(t, { url }, lose) {
+export function proxy(t, spool, lose) {
   return scripted(t, async (request, response, count) => {
-    const { method, headers, body } = request;
-    const real = await fetch(url + request.url, { method, headers, body: body.length > 0 ? body : undefined });
-    const bytes = Buffer.from(await real.arrayBuffer());
+    const { status, headers, body } = await forward(spool, request);
     if (await lose(count, request)) response.destroy();
-    else response.writeHead(real.status, Object.fromEntries(real.headers)).end(bytes);
+    else response.writeHead(status, headers).end(body);
   });
+}
+
+/**
+ * Starts a process whose handler prints each payload. At "block", it blocks the event loop until its input ends.
+ * At "wait", it waits for that. At "kill", the process dies.
+ */
+export function startBlocking(t, { env }, options) {
+  const source = `
+    import { execSync } from "node:child_process";
+    import { writeSync } from "node:fs";
+    import { Client, Worker } from "spoolraft";
+    let unblock;
+    await new Worker(new Client(), "q", async ({ text }) => {
+      writeSync(1, text + " ");
+      if (text === "wait") await new Promise((resolve) => (unblock = resolve));
+      if (text === "kill") process.kill(process.pid, "SIGKILL");
+      if (text !== "block") return;
+      execSync("cat", { stdio: "inherit" });
+      unblock?.();
+    }, ${JSON.stringify(options)}).run();`;
+  const child = spawn(process.execPath, ["--input-type=module", "-e", source], { env: { ...process.env, ...env } });
+  child.printed = "";
+  child.stdout.on("data", (piece) => {
+    child.printed += piece;
+  });
+  t.after(() => child.kill());
+  return child;
+}
+
+/** Returns a promise, and the function that resolves it. */
+export function gate() {
+  let open;
+  const opened = new Promise((resolve) => {
+    open = resolve;
+  });
+  return { open, opened };
+}
+
+/** Returns a function like Math.random, whose numbers follow from `seed`. */
+export function seeded(seed) {
+  let count = 0;
+  return () => createHash("sha256").update(`${seed} ${count++}`).digest().readUInt32BE() / 2 ** 32;
 }
 
 export function stored(response, headers) {

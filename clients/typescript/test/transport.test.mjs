@@ -164,11 +164,11 @@ test("writes move to the leader, and back when it fails", async (t) => {
   assert.equal(writes(), 1);
 });
 
-test("a burst of sends takes turns, and one that is aborted while it waits was not sent", async (t) => {
+test("a burst of requests takes turns, and one that is aborted while it waits was not sent", async (t) => {
   let held = [];
   const node = await scripted(t, (_, response) => (held ? held.push(response) : stored(response)));
   const client = connect(node.url, { timeoutMs: 600_000, retryForMs: Infinity });
-  const sends = Array.from({ length: 300 }, (_, i) => client.send("q", i));
+  const sends = Array.from({ length: 300 }, (_, i) => client.send(`q${i}`, ""));
   const controller = new AbortController();
   const last = client.send("q", "last", { signal: controller.signal });
   await until(() => held.length >= 256);
@@ -190,7 +190,7 @@ test("one timeout leaves all idle connections", async (t) => {
     if (held.push(response) === 3) for (const each of held) stored(each);
   });
   const client = connect(url, { timeoutMs: 2000 });
-  await Promise.all(["a", "b", "c"].map((payload) => client.send("q", payload)));
+  await Promise.all(["a", "b", "c"].map((queue) => client.send(queue, "")));
   await assert.rejects(client.send("q", "d"), { name: "OutcomeUnknownError" });
   await client.send("q", "e");
 });
@@ -204,7 +204,7 @@ test("a second timeout keeps the new connections", async (t) => {
   });
   const client = connect(url, { timeoutMs: 2000 });
   for (let round = 0; round < 2; round++) {
-    await Promise.all(["a", "b", "c"].map((payload) => client.send("q", payload)));
+    await Promise.all(["a", "b", "c"].map((queue) => client.send(queue, "")));
     silent = true;
     await assert.rejects(client.send("q", "d"), { name: "OutcomeUnknownError" });
     silent = false;

@@ -2,11 +2,10 @@
 
 import assert from "node:assert/strict";
 import { AsyncLocalStorage } from "node:async_hooks";
-import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { describe, test } from "node:test";
 import { PermanentError, RefusedError, runWorkers, Worker } from "spoolraft";
-import { until, withQueue } from "./rig.mjs";
+import { startBlocking, until, withQueue } from "./rig.mjs";
 
 /** Runs a worker until the queue's counts satisfy `done`, and returns the errors that it reported for messages. */
 async function work({ client, stats }, handler, options, done = ({ total, failed }) => total === failed) {
@@ -17,32 +16,6 @@ async function work({ client, stats }, handler, options, done = ({ total, failed
   await until(async () => done(await stats())).finally(() => controller.abort());
   await running;
   return errors;
-}
-
-/**
- * Starts a process whose handler prints each payload. At "block", it blocks the event loop until its input ends.
- * At "wait", it waits for that.
- */
-function startBlocking(t, { env }, options) {
-  const source = `
-    import { execSync } from "node:child_process";
-    import { writeSync } from "node:fs";
-    import { Client, Worker } from "spoolraft";
-    let unblock;
-    await new Worker(new Client(), "q", async ({ text }) => {
-      writeSync(1, text + " ");
-      if (text === "wait") await new Promise((resolve) => (unblock = resolve));
-      if (text !== "block") return;
-      execSync("cat", { stdio: "inherit" });
-      unblock?.();
-    }, ${JSON.stringify(options)}).run();`;
-  const child = spawn(process.execPath, ["--input-type=module", "-e", source], { env: { ...process.env, ...env } });
-  child.printed = "";
-  child.stdout.on("data", (piece) => {
-    child.printed += piece;
-  });
-  t.after(() => child.kill());
-  return child;
 }
 
 const messages = (...payloads) => payloads.map((payload) => ({ payload }));

@@ -28,10 +28,13 @@ import {
   timeOrigin,
 } from "../time.js";
 import { Transport } from "../transport.js";
+import { Prefetch } from "./prefetch.js";
 import {
+  type Board,
   CANCEL_GRACE,
   claim,
   type FromEngine,
+  newBoard,
   type Plan,
   pack,
   Stage,
@@ -44,6 +47,7 @@ const POLL_WAIT = 2000; // A shutdown lets receives finish, because a cancelled 
 const REPORT_AFTER = 10_000; // A receive is retried for this long before its failure is reported.
 const SETTLE_GRACE = 5000; // A settlement is tried for this long after the drain deadline or the end of its lease.
 const START_WITHIN = 5000; // A message that a blocked event loop has not started by then goes back to its queue.
+const START_AHEAD_WITHIN = 250; // A prefetched message goes back after this time, whatever has kept it waiting.
 const BLOCKED_AFTER = 2 * TICK; // An event loop that takes longer to respond counts as blocked.
 const FULL_PAUSE = 200; // A message whose successor found no room keeps its slot this long, which slows futile calls.
 const FULL_DELAY = 2000; // It then waits this long in its queue.
@@ -55,9 +59,16 @@ interface Job {
   retries: number;
   lease: Lease;
   index: number;
-  offer: { at: number; stages: Int32Array; leaseEnds: Float64Array; queueBackoff: boolean };
+  /** It was leased beyond the idle handlers. */
+  prefetched: boolean;
+  offer: Board & { at: number; queueBackoff: boolean };
   startedAt?: number;
   cancelled?: CancelReason;
+}
+
+/** Reports whether the handler was called for a job that has a verdict. */
+function hasStarted({ offer, index }: Job): boolean {
+  return Atomics.load(offer.stages, index) !== Stage.withdrawn;
 }
 
 /** The started jobs of all engines, which share the application's event loop. */
@@ -69,15 +80,19 @@ export class Engine {
   readonly #requests: Requests;
   readonly #renewer: Renewer;
   readonly #settler: Settler;
+  readonly #prefetch: Prefetch;
   /** The first message shows what the link can carry. Handlers wait for the whole download, so it is kept short. */
   readonly #batch = new BatchLimit({ least: 1, first: 1, most: MAX_ITEMS, target: 1000 });
   /** The jobs that have no verdict yet. */
   readonly #jobs = new Map<number, Job>();
   #nextJob = 0;
+  /** How many jobs have a slot or wait for one. */
+  #occupying = 0;
   #stoppedAt = Infinity;
   #abortedAt = Infinity;
   /** The application's event loop is blocked, so further messages would only wait. */
   #stalled = false;
+  #warnedOfStall = false;
   /** When the ping was sent that the application's event loop has yet to answer. */
   #pingedAt: number | undefined;
   #watchedAt = now();
@@ -93,6 +108,7 @@ export class Engine {
     this.#requests = new Requests(plan.config.spool);
     this.#renewer = new Renewer(this.#transport, this.#requests, plan.leaseMs);
     this.#settler = new Settler(this.#transport, this.#requests);
+    this.#prefetch = new Prefetch(plan.concurrency);
   }
 
   async run(): Promise<void> {
@@ -100,7 +116,7 @@ export class Engine {
     const watch = setInterval(() => this.#watch(), TICK);
     void this.#renewer.run((error) => this.#warn("Leases could not be renewed", error));
     try {
-      while (!this.#stopping) await (this.#idle > 0 && !this.#stalled ? this.#receive() : this.#change());
+      while (!this.#stopping) await (this.#wantsMessages ? this.#receive() : this.#change());
     } catch (error) {
       this.#stoppedAt = Math.min(this.#stoppedAt, now());
       this.#post({ type: "fatal", error: pack(error) });
@@ -112,8 +128,14 @@ export class Engine {
     this.#post({ type: "done" });
   }
 
-  get #idle(): number {
-    return this.plan.concurrency - this.#renewer.leases.size;
+  /** The size of the next receive. A handler is idle only if no message waits for one. */
+  get #demand(): { count: number; ahead: number } {
+    const idle = this.plan.concurrency - this.#occupying;
+    return this.#prefetch.demand(idle, this.#renewer.leases.size, this.#batch.size);
+  }
+
+  get #wantsMessages(): boolean {
+    return !this.#stopping && !this.#stalled && this.#demand.count > 0;
   }
 
   get #stopping(): boolean {
@@ -155,30 +177,32 @@ export class Engine {
       for (const job of message.jobs) void this.#conclude(job, { op: "ack" });
     } else if (message.type === "verdict") {
       void this.#conclude(message.job, message.verdict);
+    } else if (message.type === "pong") {
+      this.#resume();
     } else {
-      if (message.type === "pong") this.#resume();
-      else this.#stoppedAt = Math.min(this.#stoppedAt, now());
+      this.#stoppedAt = Math.min(this.#stoppedAt, now());
       if (message.type === "abort") this.#abortedAt = Math.min(this.#abortedAt, now());
+      for (const job of this.#jobs.values()) this.#inspect(job);
       this.#changed();
     }
   }
 
-  /** Polls for all idle slots with one receive key, until it gets messages or the key is spent. */
+  /** Polls with one receive key, until it gets messages or the key is spent. */
   async #receive(): Promise<void> {
     const { queue, leaseMs } = this.plan;
     const poll = { queue, key: randomUUID(), count: 0, waitMs: POLL_WAIT, leaseMs };
     const receive = new Receive(this.#transport, this.#requests, poll);
     let failed: Pace | undefined;
     let rejections = 0;
-    while (!this.#stopping && !this.#stalled && this.#idle > 0) {
-      poll.count = Math.min(this.#idle, this.#batch.size);
+    while (this.#wantsMessages) {
+      Object.assign(poll, this.#demand);
       const pace = this.#receivePace(failed);
       const elapsed = stopwatch();
       const result = await receive.call(pace).catch(requestError);
       rejections = result instanceof SpoolraftError && mayBeFromGateway(result) ? rejections + 1 : 0;
       if (!(result instanceof SpoolraftError)) {
         this.#hasReceived = true;
-        if (result.items.length > 0) return this.#offer(result, await this.#keep(result, elapsed()));
+        if (result.items.length > 0) return this.#offer(result, await this.#keep(result, elapsed()), poll.count);
         failed = undefined;
         continue;
       }
@@ -223,18 +247,20 @@ export class Engine {
     return leases;
   }
 
-  #offer({ items, took, queueBackoff }: Grant, leases: Lease[]): void {
+  /** The first `count` messages are for handlers that are idle. */
+  #offer({ items, took, queueBackoff }: Grant, leases: Lease[], count: number): void {
     this.#batch.fit(items.length, took);
-    const stages = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT * items.length));
-    const leaseEnds = new Float64Array(new SharedArrayBuffer(Float64Array.BYTES_PER_ELEMENT * items.length));
-    const offer = { at: now(), stages, leaseEnds, queueBackoff };
+    this.#occupying += items.length;
+    const board = newBoard(items.length);
+    const offer = { ...board, at: now(), queueBackoff };
     const firstJob = this.#nextJob;
     for (const [index, { id, retries }] of items.entries()) {
-      const job = { number: this.#nextJob++, id, retries, lease: leases[index], index, offer };
+      const prefetched = index >= count;
+      const job = { number: this.#nextJob++, id, retries, lease: leases[index], index, prefetched, offer };
       this.#jobs.set(job.number, job);
       this.#inspect(job);
     }
-    this.#post({ type: "offer", firstJob, items, stages, leaseEnds });
+    this.#post({ type: "offer", firstJob, items, board });
   }
 
   #watch(): void {
@@ -255,7 +281,8 @@ export class Engine {
       job.startedAt += ms;
       job.lease.suspended = hung;
     }
-    if (hung) this.#stall("The event loop is blocked beyond timeoutMs, so leases are not renewed until it responds.");
+    if (hung)
+      this.#reportStall("The event loop is blocked beyond timeoutMs, so leases are not renewed until it responds.");
   }
 
   #ping(): void {
@@ -267,7 +294,9 @@ export class Engine {
   #resume(): void {
     if (this.#stalled) for (const { lease } of this.#jobs.values()) lease.suspended = false;
     this.#stalled = false;
+    this.#warnedOfStall = false;
     this.#pingedAt = undefined;
+    this.#changed();
   }
 
   #inspect(job: Job): void {
@@ -277,16 +306,17 @@ export class Engine {
     else this.#inspectOffered(job);
   }
 
-  #inspectOffered({ number, id, lease, offer, index }: Job): void {
+  #inspectOffered({ number, id, lease, offer, index, prefetched }: Job): void {
     offer.leaseEnds[index] = timeOrigin + lease.deadline;
     const { lost } = lease;
-    const late = now() >= offer.at + START_WITHIN;
+    const late = now() >= offer.at + (prefetched ? START_AHEAD_WITHIN : START_WITHIN);
     if (!(lost || late || this.#stopping) || !claim(offer.stages, index, Stage.withdrawn)) return;
     if (lost)
       this.#warn(
         `The lease of message ${id} ended before its handler could start. Unless the process was frozen, use a longer lease.`,
       );
-    if (late) this.#stall();
+    if (late && prefetched) this.#stall();
+    else if (late) this.#reportStall();
     void this.#conclude(number, { op: lost ? "none" : "release" });
   }
 
@@ -306,30 +336,53 @@ export class Engine {
     } else if (time >= end + 2 * CANCEL_GRACE) {
       // A Worker whose event loop runs has abandoned the handler by now.
       const reason = `The handler timed out after ${this.plan.timeoutMs} ms, while the event loop was blocked.`;
-      this.#stall();
+      this.#reportStall();
       void this.#conclude(job.number, { op: "nack", reason });
     }
   }
 
-  #stall(warning = "The event loop was blocked for so long that messages were returned to the queue."): void {
-    if (this.#stalled) return;
+  /** Receives nothing until the event loop responds, and then nothing ahead at first. */
+  #stall(): void {
     this.#stalled = true;
-    this.#warn(warning);
+    this.#prefetch.reset();
     this.#ping();
   }
 
-  /** Settles a job by the first verdict that it gets, and frees its slot. */
+  #reportStall(warning = "The event loop was blocked for so long that messages were returned to the queue."): void {
+    if (!this.#warnedOfStall) this.#warn(warning);
+    this.#warnedOfStall = true;
+    this.#stall();
+  }
+
+  /** Settles a job by the first verdict that it gets. A success frees its slot at once, and any other when it is stored. */
   async #conclude(number: number, verdict: Verdict): Promise<void> {
     const job = this.#jobs.get(number);
     if (!job) return;
     this.#jobs.delete(number);
     running.delete(job);
-    if (verdict.op === "postpone") await this.#postpone(job, verdict);
-    else if (verdict.op !== "nack") await this.#settle(job, verdict);
-    else if (now() >= this.#drainDeadline) await this.#settle(job, { op: "release" });
-    else await this.#retry(job, verdict);
+    if (verdict.op === "ack") {
+      this.#freeSlot(job, job.offer.succeededAt[job.index]);
+      await this.#settle(job, verdict);
+    } else {
+      await this.#settleUnsuccessful(job, verdict);
+      this.#freeSlot(job, timeOrigin + now());
+      if (hasStarted(job)) this.#post({ type: "settled", job: number });
+    }
     this.#renewer.leases.delete(job.lease);
     this.#changed();
+  }
+
+  #freeSlot(job: Job, at: number): void {
+    this.#occupying--;
+    const took = Math.max(at - job.offer.takenAt[job.index], 0);
+    if (this.plan.prefetch && hasStarted(job)) this.#prefetch.noteJob(took);
+    this.#changed();
+  }
+
+  #settleUnsuccessful(job: Job, verdict: Verdict): Promise<void> {
+    if (verdict.op === "postpone") return this.#postpone(job, verdict);
+    if (verdict.op !== "nack") return this.#settle(job, verdict);
+    return now() >= this.#drainDeadline ? this.#settle(job, { op: "release" }) : this.#retry(job, verdict);
   }
 
   /** Returns a message without counting a retry. If that fails, it releases the message. */

@@ -22,6 +22,7 @@ export interface Plan {
   config: Config;
   queue: string;
   concurrency: number;
+  prefetch: boolean;
   timeoutMs: number;
   drainTimeoutMs: number;
   leaseMs?: number;
@@ -39,17 +40,38 @@ export type ToEngine =
   | { type: "verdict"; job: number; verdict: Verdict }
   | { type: "stop" | "abort" | "pong" };
 
+/** What both threads know about the jobs of one offer. Its times include `timeOrigin`. */
+export interface Board {
+  stages: Int32Array;
+  /** When each lease ends. After a freeze, the Worker may run before the engine withdraws a job. */
+  leaseEnds: Float64Array;
+  /** When each job took a slot, and when its handler succeeded. The stage says whether they are set. */
+  takenAt: Float64Array;
+  succeededAt: Float64Array;
+}
+
+export function newBoard(jobs: number): Board {
+  const column = Float64Array.BYTES_PER_ELEMENT * jobs;
+  const memory = new SharedArrayBuffer(4 * column);
+  return {
+    stages: new Int32Array(memory, 0, jobs),
+    leaseEnds: new Float64Array(memory, column, jobs),
+    takenAt: new Float64Array(memory, 2 * column, jobs),
+    succeededAt: new Float64Array(memory, 3 * column, jobs),
+  };
+}
+
 export interface Offer {
   type: "offer";
   firstJob: number;
   items: Received[];
-  stages: Int32Array;
-  /** When each lease ends, plus `timeOrigin`. After a freeze, the Worker may run before the engine withdraws a job. */
-  leaseEnds: Float64Array;
+  board: Board;
 }
 
 export type FromEngine =
   | Offer
+  /** A job that started and did not succeed has been settled, which frees its slot. */
+  | { type: "settled"; job: number }
   | { type: "cancel"; job: number; why: CancelReason }
   | { type: "warning"; text: string; cause?: PackedError }
   | { type: "fatal"; error: PackedError }

@@ -2,28 +2,26 @@ import { MAX_ITEMS, outcomeAt } from "../batch.js";
 import type { SpoolraftError } from "../errors.js";
 import type { Requests, Settle } from "../requests.js";
 import { Failure, GATEWAY_ERRORS, History, isTemporary, type Limits, mayBeFromGateway, type Pace } from "../retry.js";
-import { clearTimeout, setImmediate, setTimeout } from "../time.js";
+import { type Member, Sharer } from "../sharer.js";
 import type { Transport } from "../transport.js";
 
-const USUAL_REQUESTS = 2; // With this many in flight, settlements wait for one to end.
-const MAX_WAIT = 20; // It limits that wait, so that slow requests do not hold up later settlements.
 const MAX_REQUESTS = 8;
 
 interface Attempt {
   settle: Settle;
   pace: Pace;
-  resolve(failure: Failure | undefined): void;
 }
 
 /**
- * Lets concurrent settlements share requests, and never waits for a batch to fill. A retry shares a request only with
- * retries of the same operation, so it cannot delay the others.
+ * Settles messages in shared requests. A retry shares a request only with retries of the same operation, so it cannot
+ * delay the others.
  */
 export class Settler {
-  /** First attempts are under "", and retries under their operation. */
-  readonly #waiting = new Map<string, Attempt[]>();
-  #inFlight = 0;
-  #timer: NodeJS.Timeout | undefined;
+  readonly #sharer = new Sharer<Attempt, Failure | undefined>({
+    maxRequests: MAX_REQUESTS,
+    fitting: (waiting) => Math.min(waiting.length, MAX_ITEMS),
+    request: (members) => this.#request(members),
+  });
 
   constructor(
     private readonly transport: Transport,
@@ -35,7 +33,8 @@ export class Settler {
     const pace = this.transport.pace(limits);
     const history = new History();
     for (;;) {
-      const failure = await new Promise<Failure | undefined>((resolve) => this.#enqueue({ settle, pace, resolve }));
+      const lane = pace.attempts === 1 ? "first" : settle.op;
+      const failure = await this.#sharer.share(lane, { settle, pace });
       if (!failure) return undefined;
       const error = history.record(failure, pace);
       // The attempt whose response was lost has probably succeeded, without a receipt.
@@ -51,48 +50,24 @@ export class Settler {
     return !((await this.transport.attempt(request, this.transport.pace(limits))) instanceof Failure);
   }
 
-  #enqueue(attempt: Attempt): void {
-    const kind = attempt.pace.attempts === 1 ? "" : attempt.settle.op;
-    if (this.#waiting.size === 0) setImmediate(() => this.#flush(USUAL_REQUESTS));
-    const attempts = this.#waiting.get(kind);
-    if (attempts) attempts.push(attempt);
-    else this.#waiting.set(kind, [attempt]);
-  }
-
-  #flush(limit: number): void {
-    for (const [kind, attempts] of this.#waiting) {
-      if (this.#inFlight >= limit) break;
-      this.#waiting.delete(kind);
-      if (attempts.length > MAX_ITEMS) this.#waiting.set(kind, attempts.splice(MAX_ITEMS));
-      void this.#send(attempts);
-    }
-    if (this.#waiting.size === 0 || limit === MAX_REQUESTS) {
-      clearTimeout(this.#timer);
-      this.#timer = undefined;
-    }
-    if (this.#waiting.size > 0) this.#timer ??= setTimeout(() => this.#flush(MAX_REQUESTS), MAX_WAIT);
-  }
-
-  async #send(attempts: Attempt[]): Promise<void> {
+  async #request(members: Member<Attempt, Failure | undefined>[]): Promise<void> {
     const { transport, requests } = this;
+    const attempts = members.map((member) => member.value);
     const { pace } = attempts.reduce((a, b) => (b.pace.timeout > a.pace.timeout ? b : a));
     const settles = attempts.map((attempt) => attempt.settle);
-    this.#inFlight++;
     // Proxies, metrics and fault rules know a single request by its operation.
     const outcomes = await (settles.length === 1
       ? transport.attempt(requests.settle(settles[0]), pace)
       : transport.attempt(requests.settleBatch(settles), pace));
-    this.#inFlight--;
-    if (outcomes instanceof Failure && outcomes.tooLargeForProxy && attempts.length > 1) {
-      const half = Math.floor(attempts.length / 2);
-      await this.#send(attempts.slice(0, half));
-      return this.#send(attempts.slice(half));
+    if (outcomes instanceof Failure && outcomes.tooLargeForProxy && members.length > 1) {
+      const half = Math.floor(members.length / 2);
+      await this.#request(members.slice(0, half));
+      return this.#request(members.slice(half));
     }
-    for (const [i, attempt] of attempts.entries()) {
+    for (const [i, { value, resolve }] of members.entries()) {
       const outcome = outcomes && outcomeAt(outcomes, i);
-      if (pace.attempts === 1) attempt.pace.shortcut = pace.shortcut;
-      attempt.resolve(outcome instanceof Failure ? outcome : undefined);
+      if (pace.attempts === 1) value.pace.shortcut = pace.shortcut;
+      resolve(outcome instanceof Failure ? outcome : undefined);
     }
-    this.#flush(USUAL_REQUESTS);
   }
 }

@@ -20,6 +20,7 @@ import {
   type ToEngine,
   unpack,
 } from "./protocol.js";
+import { Slots } from "./slots.js";
 import { runEngine } from "./thread.js";
 
 const LONGEST_DELAY = 7 * 24 * 3600_000;
@@ -27,6 +28,8 @@ const LONGEST_DELAY = 7 * 24 * 3600_000;
 export interface WorkerOptions<T = unknown> {
   /** How many messages are handled at a time. The default is 1. */
   concurrency?: number;
+  /** Lets fast handlers lease messages a moment before a slot is free. The default is true. */
+  prefetch?: boolean;
   /** Limits one call of the handler. A timeout counts as a retry. */
   timeoutMs?: number;
   /** How long handlers may continue at shutdown. The default is 30 seconds. */
@@ -52,6 +55,7 @@ export class Worker<P extends object = AnyPayloads, Q extends Name<P> = Name<P>>
   readonly #handler: Handler<P[Q]>;
   readonly #options: WorkerOptions<P[Q]>;
   readonly #calls = new Map<number, Call<P[Q]>>();
+  #slots: Slots | undefined;
   readonly #succeeded: number[] = [];
   #port: MessagePort | undefined;
   #running: Promise<void> | undefined;
@@ -61,8 +65,9 @@ export class Worker<P extends object = AnyPayloads, Q extends Name<P> = Name<P>>
   onFatal: (() => void) | undefined;
 
   constructor(client: Client<P>, queue: Q, handler: Handler<P[Q]>, options: WorkerOptions<P[Q]> = {}) {
-    checkOptions(options, "concurrency", "timeoutMs", "drainTimeoutMs", "leaseMs", "backoff", "onError");
+    checkOptions(options, "concurrency", "prefetch", "timeoutMs", "drainTimeoutMs", "leaseMs", "backoff", "onError");
     const { concurrency = 1, timeoutMs = Infinity, drainTimeoutMs = 30_000, leaseMs, backoff, onError } = options;
+    const { prefetch = true } = options;
     checkText("The name of the queue", queue);
     if (typeof handler !== "function" || types.isGeneratorFunction(handler)) {
       throw new TypeError("The handler must be a plain or async function that takes a Delivery.");
@@ -74,6 +79,7 @@ export class Worker<P extends object = AnyPayloads, Q extends Name<P> = Name<P>>
     if (!Number.isInteger(concurrency) || concurrency < 1) {
       throw new TypeError("concurrency must be a positive integer.");
     }
+    if (typeof prefetch !== "boolean") throw new TypeError("prefetch must be true or false.");
     checkMs("timeoutMs", timeoutMs, { infinite: true });
     checkMs("drainTimeoutMs", drainTimeoutMs, { zero: true, infinite: true });
     checkMs("leaseMs", leaseMs, { infinite: true });
@@ -81,6 +87,7 @@ export class Worker<P extends object = AnyPayloads, Q extends Name<P> = Name<P>>
       config: client.config,
       queue,
       concurrency,
+      prefetch,
       timeoutMs,
       drainTimeoutMs,
       leaseMs: leaseMs && Math.min(leaseMs, LONGEST_LEASE),
@@ -134,6 +141,7 @@ export class Worker<P extends object = AnyPayloads, Q extends Name<P> = Name<P>>
   async #run(): Promise<void> {
     const { port1, port2 } = new MessageChannel();
     this.#port = port1;
+    this.#slots = new Slots(this.#plan.concurrency, (offer, index) => this.#start(offer, index));
     const done = new Promise<void>((resolve) => {
       port1.on("message", (message: FromEngine) => (message.type === "done" ? resolve() : this.#onMessage(message)));
     });
@@ -150,8 +158,10 @@ export class Worker<P extends object = AnyPayloads, Q extends Name<P> = Name<P>>
   #onMessage(message: FromEngine): void {
     switch (message.type) {
       case "offer":
-        // Each gets its own callback, so that one handler's result is recorded before the next can block the loop.
-        for (const index of message.items.keys()) setImmediate(this.#start, message, index);
+        this.#slots?.add(message);
+        break;
+      case "settled":
+        this.#slots?.free(message.job);
         break;
       case "cancel":
         this.#cancel(message.job, message.why);
@@ -167,16 +177,21 @@ export class Worker<P extends object = AnyPayloads, Q extends Name<P> = Name<P>>
     }
   }
 
-  readonly #start = async ({ firstJob, items, stages, leaseEnds }: Offer, index: number): Promise<void> => {
-    const expired = timeOrigin + now() >= leaseEnds[index];
-    if (this.#stopping || expired || !claim(stages, index, Stage.started)) return;
+  async #start({ firstJob, items, board }: Offer, index: number): Promise<void> {
     const job = firstJob + index;
+    const expired = timeOrigin + now() >= board.leaseEnds[index];
+    const started = !this.#stopping && !expired && claim(board.stages, index, Stage.started);
+    if (!started) return this.#slots?.free(job);
     const delivery = new Delivery<P[Q]>(items[index]);
     this.#calls.set(job, { delivery });
     const result = await handle(this.#handler, delivery);
-    if (result.op === "ack") Atomics.store(stages, index, Stage.succeeded);
+    if (result.op === "ack") {
+      board.succeededAt[index] = timeOrigin + now();
+      Atomics.store(board.stages, index, Stage.succeeded);
+      this.#slots?.free(job);
+    }
     this.#finish(job, result);
-  };
+  }
 
   /** A handler that has only lost its lease keeps its slot, so that an outage does not pile up handlers. */
   #cancel(job: number, why: CancelReason): void {

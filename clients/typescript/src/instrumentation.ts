@@ -1,0 +1,23 @@
+// Notices tracers and mocks that see each HTTP request in the context of its caller.
+
+import { channel } from "node:diagnostics_channel";
+import http from "node:http";
+import https from "node:https";
+
+/** A subscriber of these channels can add headers. */
+const CHANNELS = [channel("http.client.request.created"), channel("http.client.request.start")];
+const verdicts = new WeakMap<object, boolean>();
+
+/** A wrapper may be older than this module and may copy the function's name, so only the source tells it apart. */
+function isWrapper(request: object): boolean {
+  let verdict = verdicts.get(request);
+  if (verdict === undefined) {
+    verdict = !/new ClientRequest\(|ReflectConstruct\(ClientRequest,/.test(Function.prototype.toString.call(request));
+    verdicts.set(request, verdict);
+  }
+  return verdict;
+}
+
+export function httpIsInstrumented(): boolean {
+  return isWrapper(http.request) || isWrapper(https.request) || CHANNELS.some((each) => each.hasSubscribers);
+}

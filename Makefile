@@ -87,7 +87,7 @@ cover: ## Print the share of the server's statements that the quick tests run, a
 bench: ## Run the Go benchmarks, BENCHTIME (1s) each
 	$(GO) test -run '^$$' -bench . -benchmem -benchtime $(BENCHTIME) ./...
 
-benchmarks: ## Repeat the manual's benchmarks, beside the binary in BASELINE if that is set; needs Linux
+benchmarks: ## Repeat the manual's benchmarks, beside the release whose source is in BASELINE if that is set; needs Linux
 	tools/benchmarks.sh $(BASELINE)
 
 compare: ## Compare with NATS JetStream, RabbitMQ and Kafka; ARGS=-help lists the options; needs Linux

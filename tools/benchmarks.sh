@@ -1,13 +1,15 @@
 #!/usr/bin/env bash
-# Usage: benchmarks.sh [BINARY]
-# Repeats the measurements of docs/reference/benchmarks.md, and writes them to out/benchmarks. BINARY is an earlier
-# release to compare with. SECTIONS selects some of the sections below.
+# Usage: benchmarks.sh [SOURCE]
+# Repeats the measurements of docs/reference/benchmarks.md, and writes them to out/benchmarks. SOURCE is the directory
+# of an earlier release to compare with. SECTIONS selects some of the sections below, and ROWS some rows of "clients".
 set -euo pipefail
-baseline=${1:+$(realpath "$1")}
+source=${1:+$(realpath "$1")}
 cd "$(dirname "$0")/.."
 out=$PWD/out/benchmarks
 mkdir -p "$out"
 go build -o "$out/" ./cmd/spoolraft
+baseline=${source:+$out/baseline/spoolraft}
+[ -z "$source" ] || go -C "$source" build -o "$baseline" ./cmd/spoolraft
 go -C test/compare build -o "$out/" . github.com/nats-io/nats-server/v2
 rabbitmq=$(go run ./internal/testtool/need rabbitmq-server)
 ours=spoolraft${baseline:+,baseline}
@@ -20,6 +22,11 @@ compare() {
 
 measure() {
   case $1 in
+  clients)
+    test/compare/drivers/build.sh . "$out"
+    [ -z "$source" ] || test/compare/drivers/build.sh "$source" "$out/baseline"
+    compare "$ours,nats" -rows "${ROWS:-*/*}" -rounds 5 -warmup 400ms -duration 1.5s
+    ;;
   batches) compare "$ours,$others" -rows batch1k,batch16k -chart "$out/throughput.svg" ;;
   singles)
     compare "$ours,nats" -rows loopback
@@ -37,7 +44,6 @@ measure() {
     compare "$ours" -rounds 5 -custom "$large,neighbors=20"
     ;;
   failover) compare spoolraft,nats -rows kill,freeze -duration 30s ;;
-  workers) go test ./test/workers -run '^$' -bench Drain -benchtime 1x -count 3 ;;
   restarts)
     for kind in keyed plain priority time group; do
       echo "$kind:"
@@ -54,6 +60,6 @@ measure() {
   esac
 }
 
-for section in ${SECTIONS:-batches singles latency neighbor neighbor-cost short-rounds failover workers restarts}; do
+for section in ${SECTIONS:-clients batches singles latency neighbor neighbor-cost short-rounds failover restarts}; do
   measure "$section" | tee "$out/$section.txt"
 done

@@ -150,3 +150,41 @@ func TestReport(t *testing.T) {
 		t.Errorf("got:\n%s\nwant:\n%s", &got, want)
 	}
 }
+
+func TestRowsThatNeedDriversRunOnlyOnRequest(t *testing.T) {
+	for patterns, want := range map[string]int{"*": 0, "*/send-*": 4, "kill,main/*-python": 2} {
+		selected, err := selectRows(patterns)
+		got := len(slices.DeleteFunc(selected, func(t trial) bool { return t.workload != driven }))
+		if err != nil || got != want {
+			t.Errorf("%q selects %d trials with drivers, want %d (error: %v)", patterns, got, want, err)
+		}
+	}
+}
+
+func TestTheTableOfClientsComparesRatesOrLatencies(t *testing.T) {
+	rate := trial{workload: fill, title: "Rate"}
+	latency := trial{workload: driven, title: "Latency", task: load.Task{Role: load.Time}}
+	r := &report{systems: []system.System{{Name: "ours"}, {Name: "absent"}, {Name: "theirs"}}, trials: []trial{rate, latency}, rounds: map[series][]sample{}}
+	samples := func(n int) map[trial]sample {
+		return map[trial]sample{
+			rate:    {Result: load.Result{PerSecond: float64(100 * n), P50: time.Second}},
+			latency: {Result: load.Result{PerSecond: 1, P50: time.Duration(n) * time.Millisecond}},
+		}
+	}
+	for _, round := range [][2]int{{1, 2}, {2, 8}, {3, 1}} {
+		r.add([]map[trial]sample{samples(round[0]), nil, samples(round[1])})
+	}
+	var got strings.Builder
+	r.print(&got)
+	const want = `### Clients
+
+| Work, in messages per second | ours | absent | ours ÷ absent | theirs | ours ÷ theirs | Rounds |
+|---|---|---|---|---|---|---|
+| Rate | 200 (100 to 300) |  |  | 200 (100 to 800) | 0.50 (0.25 to 3.00) | 3 |
+| Latency | 2.00 (1.00 to 3.00) |  |  | 2.00 (1.00 to 8.00) | 0.50 (0.25 to 3.00) | 3 |
+
+`
+	if got.String() != want {
+		t.Errorf("got:\n%s\nwant:\n%s", &got, want)
+	}
+}

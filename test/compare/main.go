@@ -75,7 +75,7 @@ func parse(args []string) (*options, error) {
 	baseline := f.String("baseline", "", "second spoolraft `binary` to compare with")
 	serveFlags := f.String("serve-flags", "", "further `flags` for spoolraft serve, except for the baseline")
 	only := f.String("systems", "", "`names` of the systems to measure, out of spoolraft,nats,rabbitmq,kafka,baseline (default all that are available)")
-	names := f.String("rows", rowNames(), "`names` of the rows to measure")
+	names := f.String("rows", "*", "`names` of the rows to measure, in which * stands for any text without a slash; rows with a slash need drivers: "+rowNames())
 	f.IntVar(&o.rounds, "rounds", 5, "number of rounds")
 	f.DurationVar(&o.plan.Duration, "duration", 30*time.Second, "length of each measurement, unless it fills and drains a fixed backlog or the disk is nearly full")
 	f.DurationVar(&o.plan.Warmup, "warmup", time.Second, "time under load before each measurement")
@@ -113,6 +113,11 @@ func parse(args []string) (*options, error) {
 		selected = custom
 	}
 	o.trials = complete(withClients(selected, clients))
+	needsRoot := func(t trial) bool { return t.Journal }
+	if os.Geteuid() != 0 && slices.ContainsFunc(o.trials, needsRoot) {
+		o.trials = slices.DeleteFunc(o.trials, needsRoot)
+		o.note += "The row with a journal is omitted. It needs root.\n\n"
+	}
 	if o.chart != "" && !(slices.Contains(o.trials, batch1k) && slices.Contains(o.trials, batch16k)) {
 		return nil, errors.New("-chart needs the rows batch1k and batch16k")
 	}

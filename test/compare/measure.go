@@ -37,6 +37,7 @@ type sample struct {
 	alone, saturating load.Result
 
 	neighbors [len(places)]load.Result // the small jobs beside a fill or a drain
+	backlog   int                      // the messages with which a driver's queue began
 }
 
 // cost holds the resources that the nodes used during a measurement and its warm-up.
@@ -59,7 +60,13 @@ func (s sample) String() string {
 	if s.gap > 0 {
 		return fmt.Sprintf("longest gap %.2f s", s.gap.Seconds())
 	}
-	text := fmt.Sprintf("%.0f/s for %.1f s, p50 %.2f ms, p99 %.2f ms", s.PerSecond, s.Duration.Seconds(), ms(s.P50), ms(s.P99))
+	text := fmt.Sprintf("%.0f/s for %.1f s", s.PerSecond, s.Duration.Seconds())
+	if s.P50 > 0 {
+		text += fmt.Sprintf(", p50 %.2f ms, p99 %.2f ms", ms(s.P50), ms(s.P99))
+	}
+	if s.backlog > 0 {
+		text += fmt.Sprintf(", from a backlog of %d", s.backlog)
+	}
 	if s.closedLoop {
 		text += fmt.Sprintf(", slowest second %.2f", s.Slowest)
 	}
@@ -95,7 +102,7 @@ func (o *options) measureAll(ctx context.Context, r *report) error {
 			for turn := range o.systems {
 				i := (turn + round) % len(o.systems)
 				var err error
-				if samples[i], err = o.measureGroup(ctx, round, o.systems[i], group); err != nil {
+				if samples[i], err = o.measureGroup(ctx, r, round, o.systems[i], group); err != nil {
 					return fmt.Errorf("%s: %w", o.systems[i].Name, err)
 				}
 			}
@@ -105,7 +112,7 @@ func (o *options) measureAll(ctx context.Context, r *report) error {
 	return nil
 }
 
-func (o *options) measureGroup(ctx context.Context, round int, sys system.System, group []trial) (_ map[trial]sample, err error) {
+func (o *options) measureGroup(ctx context.Context, r *report, round int, sys system.System, group []trial) (_ map[trial]sample, err error) {
 	group = slices.DeleteFunc(slices.Clone(group), func(t trial) bool { return !t.runsOn(sys) })
 	if len(group) == 0 {
 		return nil, nil
@@ -126,7 +133,7 @@ func (o *options) measureGroup(ctx context.Context, round int, sys system.System
 	}
 	samples := map[trial]sample{}
 	for i, t := range group {
-		m := measurement{site: site, cluster: cluster, trial: t, plan: o.plan, name: fmt.Sprint("q", i)}
+		m := measurement{site: site, cluster: cluster, trial: t, plan: o.plan, name: fmt.Sprint("q", i), lastBacklog: r.lastBacklog(series{t, sys.Name})}
 		s, err := m.run(ctx, samples[t.as(prerequisites[t.workload])])
 		if err != nil {
 			return nil, err
@@ -159,6 +166,8 @@ type measurement struct {
 	plan    load.Plan
 	name    string
 	queues  []system.Queue
+
+	lastBacklog int // the backlog that sufficed in the previous round
 }
 
 // run measures one trial. Some workloads must follow another workload on
@@ -173,6 +182,8 @@ func (m *measurement) run(ctx context.Context, first sample) (s sample, err erro
 		s, err = m.runFailover(ctx)
 	case fill, drain, paced:
 		s, err = m.runBatches(ctx, first)
+	case driven:
+		s, err = m.runDriven(ctx)
 	case jobs:
 		s, err = m.runJobs(ctx)
 	default:

@@ -50,6 +50,17 @@ func (r *report) each(of series, figure func(sample) float64) (values []float64)
 	return values
 }
 
+// lastBacklog returns the backlog of the latest sample, or 0.
+func (r *report) lastBacklog(of series) int {
+	samples := r.rounds[of]
+	if len(samples) == 0 {
+		return 0
+	}
+	return samples[len(samples)-1].backlog
+}
+
+func medianMs(s sample) float64 { return ms(s.P50) }
+
 func perSecond(s sample) float64 { return s.PerSecond }
 
 func failed(s sample) float64 {
@@ -62,20 +73,23 @@ func median(values []float64) float64 {
 	return (values[(len(values)-1)/2] + values[len(values)/2]) / 2
 }
 
-// spread formats the median and the range of values.
+// spread formats the median and the range of values, if there are any.
 func spread(format string, values []float64) string {
+	if len(values) == 0 {
+		return ""
+	}
 	return fmt.Sprintf(format+" ("+format+" to "+format+")", median(values), slices.Min(values), slices.Max(values))
 }
 
-// ratio divides the rate of a by that of b in each round, and formats the spread of these ratios. It returns
+// ratio divides a figure of a by that of b in each round, and formats the spread of these ratios. It returns
 // "" if there is nothing to compare.
-func (r *report) ratio(a, b series) string {
-	ratios := r.each(a, perSecond)
-	if a == b || len(ratios) == 0 {
+func (r *report) ratio(a, b series, figure func(sample) float64) string {
+	ratios, divisors := r.each(a, figure), r.each(b, figure)
+	if a == b || len(ratios) != len(divisors) {
 		return ""
 	}
-	for i, rate := range r.each(b, perSecond) {
-		ratios[i] /= rate
+	for i, divisor := range divisors {
+		ratios[i] /= divisor
 	}
 	return spread("%.2f", ratios)
 }
@@ -96,10 +110,10 @@ func (r *report) spread(heading, format string, figure func(sample) float64) col
 func (r *report) print(w io.Writer) {
 	first := r.systems[0].Name
 	rate := r.spread("Per second", "%.0f", perSecond)
-	ratio := column{first + " ÷ this", func(of series) string { return r.ratio(series{of.trial, first}, of) }}
-	gain := column{"Gain", func(of series) string { return r.ratio(of, series{of.as(send), of.system}) }}
+	ratio := column{first + " ÷ this", func(of series) string { return r.ratio(series{of.trial, first}, of, perSecond) }}
+	gain := column{"Gain", func(of series) string { return r.ratio(of, series{of.as(send), of.system}, perSecond) }}
 	gap := r.spread("Seconds", "%.2f", func(s sample) float64 { return s.gap.Seconds() })
-	p50 := r.median("p50, ms", "%.1f", func(s sample) float64 { return ms(s.P50) })
+	p50 := r.median("p50, ms", "%.1f", medianMs)
 	p99 := r.spread("p99, ms", "%.1f", func(s sample) float64 { return ms(s.P99) })
 	costs := []column{
 		r.median("CPU per message, µs", "%.1f", func(s sample) float64 { return s.cost.micros }),
@@ -111,6 +125,7 @@ func (r *report) print(w io.Writer) {
 	slowest := r.median("Slowest second ÷ mean", "%.2f", func(s sample) float64 { return s.Slowest })
 	throughput := append([]column{rate, ratio, slowest}, costs...)
 
+	r.clientTable(w)
 	r.table(w, "Sends", send, throughput...)
 	r.table(w, "Cycles of send, receive and ack", cycle, throughput...)
 	r.table(w, "Filling a queue", fill, throughput...)
@@ -149,7 +164,7 @@ func (r *report) neighborColumns() (columns []column) {
 
 // table prints a line for each measured trial of one workload and each system, if there are any.
 func (r *report) table(w io.Writer, title string, of workload, columns ...column) {
-	r.tableOf(w, title, func(t trial) bool { return t.workload == of }, columns...)
+	r.tableOf(w, title, func(t trial) bool { return t.workload == of && t.title == "" }, columns...)
 }
 
 func (r *report) tableOf(w io.Writer, title string, selects func(trial) bool, columns ...column) {
@@ -175,6 +190,9 @@ func (r *report) tableOf(w io.Writer, title string, selects func(trial) bool, co
 }
 
 func (t trial) conditions() string {
+	if t.title != "" {
+		return t.title
+	}
 	text := fmt.Sprintf("%d B", t.size)
 	if t.size%(1<<20) == 0 {
 		text = fmt.Sprintf("%d MiB", t.size>>20)

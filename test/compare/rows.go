@@ -2,10 +2,12 @@ package main
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/spoolraft/spoolraft/test/compare/internal/load"
 	"github.com/spoolraft/spoolraft/test/compare/internal/system"
 )
 
@@ -24,6 +26,7 @@ const (
 	jobs     workload = "jobs"    // single sends at a fixed rate, timed until their handlers start, beside idle consumers
 	kill     workload = "kill"    // sends through the followers, while the leader gets SIGKILL
 	freeze   workload = "freeze"  // like kill, but the leader gets SIGSTOP
+	driven   workload = "driven"  // a driver performs a task through a client library
 )
 
 var workloads = []workload{send, cycle, atLeader, halfLoad, mixed, fill, drain, paced, jobs, kill, freeze}
@@ -50,9 +53,18 @@ type trial struct {
 	idle     int  // in the workload jobs, the consumers that wait at another queue
 
 	neighbors int // in a fill or a drain, the small jobs per second at each of the [places]
+
+	title    string // the trial's line in the table of clients, if it has one
+	language system.Language
+	task     load.Task
+	backlog  int  // the least number of messages that a driver finds in its queue
+	ordered  bool // whether that backlog is one ordered group
 }
 
 func (t trial) runsOn(s system.System) bool {
+	if t.title != "" && !s.HasDrivers {
+		return false
+	}
 	omits := func(o system.Operation) bool { return s.Omits != nil && s.Omits(t.Setting, o) }
 	return !omits(operations[t.workload]) && (t.neighbors == 0 || !omits(system.Job))
 }
@@ -115,7 +127,7 @@ func longImports() (all []trial) {
 
 const neighborRate = 20
 
-var rows = []row{
+var rows = append([]row{
 	{"batch1k", []trial{batch1k}},
 	{"batch16k", []trial{batch16k}},
 	{"batch1k-random", []trial{{Setting: tight, workload: drain, size: 1 << 10, clients: 16, batch: 100, batches: 10_000}}},
@@ -137,23 +149,28 @@ var rows = []row{
 	{"mixed", trials(mixed, roomy, 1<<20, 16)},
 	{"kill", trials(kill, loopback, smallPayload, 2)},
 	{"freeze", trials(freeze, loopback, smallPayload, 2)},
-}
+}, clientRows()...)
 
 func rowNames() string {
 	var names []string
 	for _, r := range rows {
 		names = append(names, r.name)
 	}
-	return strings.Join(names, ",")
+	return strings.Join(names, ", ")
 }
 
-func selectRows(names string) (selected []trial, err error) {
-	for name := range strings.SplitSeq(names, ",") {
-		i := slices.IndexFunc(rows, func(r row) bool { return r.name == name })
-		if i < 0 {
-			return nil, fmt.Errorf("there is no row %q; the rows are %s", name, rowNames())
+// selectRows returns the trials of the rows whose names match some patterns of [path.Match].
+func selectRows(patterns string) (selected []trial, err error) {
+	for pattern := range strings.SplitSeq(patterns, ",") {
+		before := len(selected)
+		for _, r := range rows {
+			if matches, _ := path.Match(pattern, r.name); matches { // A malformed pattern matches nothing.
+				selected = append(selected, r.trials...)
+			}
 		}
-		selected = append(selected, rows[i].trials...)
+		if len(selected) == before {
+			return nil, fmt.Errorf("there is no row %q; the rows are %s", pattern, rowNames())
+		}
 	}
 	return selected, nil
 }

@@ -73,9 +73,10 @@ type run struct {
 	start, from time.Time
 	next        atomic.Int64 // the number of the next operation
 
-	mu     sync.Mutex
-	until  time.Time // the end of the measurement; endEarly may change it
-	result Result
+	mu       sync.Mutex
+	until    time.Time // the end of the measurement; endEarly may change it
+	failures int
+	failure  error // the first
 }
 
 type sample struct {
@@ -121,13 +122,13 @@ func (r *run) endEarly() {
 func (r *run) fail(err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.result.Failures++; r.result.Failure == nil {
-		r.result.Failure = err
+	r.failures++
+	if r.failure == nil {
+		r.failure = err
 	}
 }
 
 func (r *run) summarize(samples []sample) Result {
-	r.result.Succeeded = len(samples)
 	measured := max(r.until.Sub(r.from), 0)
 	seconds := make([]int, measured/time.Second+1) // the last one is incomplete
 	var latencies []time.Duration
@@ -137,13 +138,22 @@ func (r *run) summarize(samples []sample) Result {
 			seconds[s.at.Sub(r.from)/time.Second]++
 		}
 	}
-	if n := len(latencies); n > 0 {
-		slices.Sort(latencies)
-		r.result.Duration, r.result.PerSecond = measured, float64(n)/measured.Seconds()
-		if whole := seconds[:len(seconds)-1]; len(whole) > 0 && r.Rate == 0 {
-			r.result.Slowest = float64(slices.Min(whole)) / r.result.PerSecond
-		}
-		r.result.P50, r.result.P99 = latencies[(n-1)/2], latencies[(n-1)*99/100]
+	result := Summary(latencies, measured)
+	result.Succeeded = len(samples)
+	result.Failures = r.failures
+	result.Failure = r.failure
+	if whole := seconds[:len(seconds)-1]; len(latencies) > 0 && len(whole) > 0 && r.Rate == 0 {
+		result.Slowest = float64(slices.Min(whole)) / result.PerSecond
 	}
-	return r.result
+	return result
+}
+
+// Summary returns the rate and the percentiles of the operations in a measured time. It sorts their latencies.
+func Summary(latencies []time.Duration, measured time.Duration) Result {
+	n := len(latencies)
+	if n == 0 {
+		return Result{}
+	}
+	slices.Sort(latencies)
+	return Result{Duration: measured, PerSecond: float64(n) / measured.Seconds(), P50: latencies[(n-1)/2], P99: latencies[(n-1)*99/100]}
 }

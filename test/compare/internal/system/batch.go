@@ -16,6 +16,7 @@ const (
 	sendKind       = 1
 	settlementKind = 2
 	keyFlag        = 2
+	groupFlag      = 32
 	ackOperation   = 1
 )
 
@@ -25,6 +26,10 @@ func (s *session) fill(queueURL string, q Queue) load.Client {
 		body = startBatch(body, sendKind, q.Batch)
 		for key, payload := range q.messages(key, payload) {
 			head = append(binary.AppendUvarint(append(head[:0], keyFlag), uint64(len(key))), key...)
+			if q.Ordered {
+				head[0] |= groupFlag
+				head = append(head, 1, 'g') // the length and the name of the only group
+			}
 			body = appendItem(body, head, payload)
 		}
 		return s.postBatch(queueURL+"/send-batch", body, q.Batch, 201)

@@ -17,7 +17,7 @@ import (
 
 // NATS runs nats-server with JetStream and file storage.
 func NATS(name, binary string) System {
-	return System{Name: name, Start: func(_ context.Context, s *Site) (Cluster, error) {
+	return System{Name: name, HasDrivers: true, Start: func(_ context.Context, s *Site) (Cluster, error) {
 		for node := range Nodes {
 			config := s.path(node, ".conf")
 			if err := os.WriteFile(config, []byte(natsConfig(s, node)), 0o600); err != nil {
@@ -93,7 +93,7 @@ func (c jetStream) dial(ctx context.Context, node int) (jetstream.JetStream, err
 
 func (c jetStream) Create(ctx context.Context, q Queue) (leader int, err error) {
 	config := jetstream.StreamConfig{Name: q.Name, Replicas: Nodes, Storage: jetstream.FileStorage, Duplicates: dedupWindow}
-	consumed := q.Operation == Cycle || q.Operation == Fill || q.Operation == Job
+	consumed := q.Operation == Cycle || q.Operation == Fill || q.Operation == Job || q.Operation == Consume
 	if consumed {
 		config.Retention = jetstream.WorkQueuePolicy
 	}
@@ -120,10 +120,21 @@ func (c jetStream) Create(ctx context.Context, q Queue) (leader int, err error) 
 		if leader, err = nodeNumber(info.Cluster.Leader); err != nil || !consumed {
 			return err
 		}
-		_, err = stream.CreateConsumer(ctx, jetstream.ConsumerConfig{Durable: consumerName, AckPolicy: jetstream.AckExplicitPolicy, MaxAckPending: -1, MaxWaiting: mostWorkers})
+		_, err = stream.CreateConsumer(ctx, consumerConfig(q))
 		return err
 	})
 	return leader, err
+}
+
+func consumerConfig(q Queue) jetstream.ConsumerConfig {
+	config := jetstream.ConsumerConfig{Durable: consumerName, AckPolicy: jetstream.AckExplicitPolicy, MaxWaiting: mostWorkers}
+	switch {
+	case q.Ordered:
+		config.MaxAckPending = 1
+	case q.Operation != Consume:
+		config.MaxAckPending = -1
+	}
+	return config
 }
 
 func (c jetStream) Connect(ctx context.Context, q Queue, node int) (load.Client, error) {
@@ -179,6 +190,30 @@ func (c jetStream) Worker(ctx context.Context, q Queue, node int, handle func([]
 				return err
 			}
 		}
+	}, nil
+}
+
+func (c jetStream) Command(language Language, task load.Task, node int) []string {
+	scheme := "nats://"
+	if c.site.TLS {
+		scheme = "tls://"
+	}
+	task.System = "nats"
+	task.Nodes = scheme + c.site.nodes[node].client
+	return driverCommand(c.site.spoolraft, language, task)
+}
+
+func (c jetStream) Counter(ctx context.Context, q Queue, node int) (func() (int, error), error) {
+	js, err := c.dial(ctx, node)
+	if err != nil {
+		return nil, err
+	}
+	return func() (int, error) {
+		stream, err := js.Stream(ctx, q.Name)
+		if err != nil {
+			return 0, err
+		}
+		return int(stream.CachedInfo().State.Msgs), nil
 	}, nil
 }
 

@@ -27,6 +27,8 @@ type Site struct {
 	Setting
 	nodes     [Nodes]addresses
 	dir       string
+	spoolraft string // the binary that is measured
+	mounts    []string
 	clientTLS *tls.Config // nil without TLS
 	disk      slow.Disk
 	listeners []io.Closer
@@ -42,16 +44,19 @@ type addresses struct {
 }
 
 // NewSite prepares a site in a new directory under parent. The spoolraft binary creates the
-// certificates for all systems.
+// certificates for all systems, and other systems use the drivers beside it.
 func NewSite(setting Setting, parent, spoolraft string) (*Site, error) {
 	dir, err := os.MkdirTemp(parent, "compare-")
 	if err != nil {
 		return nil, err
 	}
-	s := &Site{Setting: setting, dir: dir, disk: slow.Disk{Delay: setting.Fsync}}
+	s := &Site{Setting: setting, dir: dir, spoolraft: spoolraft, disk: slow.Disk{Delay: setting.Fsync}}
 	s.running, s.kill = context.WithCancel(context.Background())
 	if err = s.connectNodes(); err == nil && s.TLS {
-		err = s.createCertificates(spoolraft)
+		err = s.createCertificates()
+	}
+	if err == nil && s.Journal {
+		err = s.mountJournals()
 	}
 	if err != nil {
 		return nil, errors.Join(err, s.Close())
@@ -66,7 +71,7 @@ func (s *Site) Close() error {
 	for _, l := range s.listeners {
 		l.Close()
 	}
-	return os.RemoveAll(s.dir)
+	return errors.Join(s.unmountJournals(), os.RemoveAll(s.dir))
 }
 
 // Signal sends a signal to a node.
@@ -96,11 +101,13 @@ func (s *Site) path(node int, suffix string) string {
 
 func (s *Site) certificates(node int) string { return filepath.Join(s.dir, "certs", nodeName(node)) }
 
-func (s *Site) createCertificates(spoolraft string) error {
-	if out, err := exec.Command(spoolraft, "cert", "dev", filepath.Join(s.dir, "certs")).CombinedOutput(); err != nil {
-		return fmt.Errorf("cannot create certificates: %w: %s", err, out)
+func (s *Site) authority() string { return filepath.Join(s.certificates(0), "ca.crt") }
+
+func (s *Site) createCertificates() error {
+	if err := execute(s.spoolraft, "cert", "dev", filepath.Join(s.dir, "certs")); err != nil {
+		return err
 	}
-	ca, err := os.ReadFile(filepath.Join(s.certificates(0), "ca.crt"))
+	ca, err := os.ReadFile(s.authority())
 	s.clientTLS = &tls.Config{RootCAs: x509.NewCertPool()}
 	s.clientTLS.RootCAs.AppendCertsFromPEM(ca)
 	return err

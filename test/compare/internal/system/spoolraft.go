@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -17,14 +18,14 @@ import (
 
 // Spoolraft runs a spoolraft binary with its default settings and any further flags.
 func Spoolraft(name, binary string, flags []string) System {
-	return System{Name: name, Start: func(ctx context.Context, s *Site) (Cluster, error) {
-		c := &spoolraft{site: s, http: &fasthttp.Client{TLSConfig: s.clientTLS, MaxConnsPerHost: 1 << 16, ReadTimeout: requestTimeout, WriteTimeout: requestTimeout}}
+	return System{Name: name, HasDrivers: true, Start: func(ctx context.Context, s *Site) (Cluster, error) {
+		c := &spoolraft{site: s, binary: binary, http: &fasthttp.Client{TLSConfig: s.clientTLS, MaxConnsPerHost: 1 << 16, ReadTimeout: requestTimeout, WriteTimeout: requestTimeout}}
 		var seeds []string
 		for _, a := range s.nodes {
 			seeds = append(seeds, a.gossip)
 		}
 		for node, a := range s.nodes {
-			args := []string{"serve", "--node-id", nodeName(node), "--data", s.path(node, ""), "--insecure-any-key", "--expect", fmt.Sprint(Nodes),
+			args := []string{"serve", "--node-id", nodeName(node), "--data", s.path(node, "/data"), "--insecure-any-key", "--expect", fmt.Sprint(Nodes),
 				"--peer", a.peer, "--advertise", a.advertised, "--gossip", a.gossip, "--join", strings.Join(seeds, ",")}
 			if s.TLS {
 				c.urls[node] = "https://" + a.client
@@ -52,12 +53,16 @@ func Spoolraft(name, binary string, flags []string) System {
 // spoolraft is a running spoolraft cluster. Its clients use fasthttp, because net/http's client needs much
 // more CPU time than the NATS client, and the load generator shares the machine's CPUs with the nodes.
 type spoolraft struct {
-	site *Site
-	urls [Nodes]string
-	http *fasthttp.Client
+	site   *Site
+	binary string
+	urls   [Nodes]string
+	http   *fasthttp.Client
 }
 
-const spoolPath = "/v1/spools/default"
+const (
+	spoolPath = "/v1/spools/default"
+	apiKey    = "compare"
+)
 
 func (c *spoolraft) queueURL(node int, q Queue) string {
 	return c.urls[node] + spoolPath + "/queues/" + q.Name
@@ -125,6 +130,32 @@ func (c *spoolraft) Worker(ctx context.Context, q Queue, node int, handle func([
 	}, nil
 }
 
+func (c *spoolraft) Command(language Language, task load.Task, node int) []string {
+	task.System = "spoolraft"
+	task.Nodes = strings.Join(slices.Concat(c.urls[node:], c.urls[:node]), ",")
+	switch task.Role {
+	case load.Print:
+		return []string{c.binary, "recv", task.Queue, "--api", task.Nodes, "--ack", "--raw", "--separator", `\n`, "--follow"}
+	case load.Post:
+		return []string{c.binary, "work", task.Queue, "--api", task.Nodes, "--url", task.URL, "--concurrency", fmt.Sprint(task.Concurrency)}
+	}
+	return driverCommand(c.binary, language, task)
+}
+
+func (c *spoolraft) Counter(_ context.Context, q Queue, node int) (func() (int, error), error) {
+	s := c.session()
+	return func() (int, error) {
+		if err := s.do("GET", c.queueURL(node, q), nil, 200); err != nil {
+			return 0, err
+		}
+		var queue struct{ Stats struct{ Total json.Number } }
+		if err := json.Unmarshal(s.response.Body(), &queue); err != nil {
+			return 0, err
+		}
+		return strconv.Atoi(queue.Stats.Total.String())
+	}, nil
+}
+
 func (c *spoolraft) Delete(_ context.Context, q Queue) error {
 	return c.session().do("DELETE", c.queueURL(0, q)+"?mode=force", nil, 202)
 }
@@ -166,7 +197,7 @@ func (s *session) do(method, url string, body []byte, want int, header ...string
 	s.request.Reset()
 	s.request.Header.SetMethod(method)
 	s.request.SetRequestURI(url)
-	s.request.Header.Set("Authorization", "Bearer compare")
+	s.request.Header.Set("Authorization", "Bearer "+apiKey)
 	for i := 0; i < len(header); i += 2 {
 		s.request.Header.Set(header[i], header[i+1])
 	}

@@ -26,6 +26,7 @@ type Setting struct {
 	Fsync     time.Duration // the delay that is added to each fsync
 	TLS       bool          // whether clients use TLS and nodes use mutual TLS
 	Lazy      bool          // whether NATS and Kafka acknowledge before they fsync, as they do by default
+	Journal   bool          // whether each node has an ext4 file system with a journal, which needs root
 	Memory    string        // spoolraft's --memory, if not empty
 }
 
@@ -34,25 +35,29 @@ type System struct {
 	Name  string
 	Start func(context.Context, *Site) (Cluster, error)
 	Omits func(Setting, Operation) bool // reports what cannot be measured on this system; may be nil
+
+	HasDrivers bool // whether its clusters are [Driven]
 }
 
 // Operation is what a client does with its key and payload.
 type Operation int
 
 const (
-	Send   Operation = iota
-	Resend           // like Send, but the client repeats a failed send with the same key, so a duplicate counts as a success
-	Cycle            // a send, a receive and an ack
-	Fill             // sends the payload as a batch of equal parts, each with a key of its own
-	Drain            // receives and acks as many messages as Fill sends
-	Job              // like Send, to a queue that workers consume
+	Send    Operation = iota
+	Resend            // like Send, but the client repeats a failed send with the same key, so a duplicate counts as a success
+	Cycle             // a send, a receive and an ack
+	Fill              // sends the payload as a batch of equal parts, each with a key of its own
+	Drain             // receives and acks as many messages as Fill sends
+	Job               // like Send, to a queue that workers consume
+	Consume           // a driver consumes the queue, with the system's default limits
 )
 
 // Queue describes a queue, stream or topic with three replicas and a deduplication window.
 type Queue struct {
 	Name      string
 	Operation Operation
-	Batch     int // the number of messages in a Fill or Drain
+	Batch     int  // the number of messages in a Fill or Drain
+	Ordered   bool // whether a message is delivered only after the previous one is acked
 }
 
 // messages splits the payload of a Fill operation into q.Batch equal parts, and yields each part with its

@@ -1,0 +1,113 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spoolraft/spoolraft/test/compare/internal/load"
+	"github.com/spoolraft/spoolraft/test/compare/internal/system"
+)
+
+// This file has the rows that measure client libraries, and their table.
+
+// library is a client library, in one style of use.
+type library struct {
+	name, title string
+	language    system.Language
+	asyncio     bool
+}
+
+var (
+	goLibrary = library{name: "go", title: "Go", language: system.Go}
+	libraries = []library{
+		goLibrary,
+		{name: "typescript", title: "TypeScript", language: system.TypeScript},
+		{name: "python", title: "Python with threads", language: system.Python},
+		{name: "asyncio", title: "Python with asyncio", language: system.Python, asyncio: true},
+	}
+)
+
+// row returns the row in which the library's driver performs a trial.
+func (l library) row(name, title string, t trial) row {
+	t.workload = driven
+	t.title = title + ", " + l.title
+	t.language = l.language
+	t.task.Asyncio = l.asyncio
+	return row{name + "-" + l.name, []trial{t}}
+}
+
+func inEachLibrary(name, title string, t trial) (all []row) {
+	for _, l := range libraries {
+		all = append(all, l.row(name, title, t))
+	}
+	return all
+}
+
+func clientRows() []row {
+	const large = 64 << 10
+	senders := func(setting system.Setting, size, callers int) trial {
+		return trial{Setting: setting, size: size, clients: callers, task: load.Task{Role: load.Send}}
+	}
+	worker := func(task load.Task, slots, backlog int) trial {
+		return trial{size: smallPayload, clients: slots, task: task, backlog: backlog}
+	}
+	empty := load.Task{Role: load.Work}
+	keyless := senders(loopback, smallPayload, 64)
+	keyless.task.Keyless = true
+	ordered := worker(empty, 16, 3000)
+	ordered.ordered = true
+	largeJobs := trial{Setting: roomy, size: large, clients: 16, task: empty, backlog: 3000}
+	loneJobs := trial{size: smallPayload, clients: 16, task: load.Task{Role: load.Time, PauseMs: 10}}
+	bulk := trial{Setting: tight, workload: fill, size: 16 << 10, clients: 16, batch: 50, batches: 1310, title: "A fill with 1 GiB of random 16 KiB, load generator"}
+	return slices.Concat(
+		inEachLibrary("main/send", "64 concurrent sends", senders(loopback, smallPayload, 64)),
+		[]row{goLibrary.row("main/tls", "64 concurrent sends with TLS", senders(system.Setting{TLS: true}, smallPayload, 64))},
+		inEachLibrary("main/work", "A worker with 16 slots", worker(empty, 16, 25_000)),
+		[]row{
+			goLibrary.row("main/journal", "A lone send on ext4 with a journal", senders(system.Setting{Journal: true}, smallPayload, 1)),
+			goLibrary.row("main/recv", "`recv --ack` into a file", worker(load.Task{Role: load.Print}, 1, 25_000)),
+			{"main/fill", []trial{bulk}},
+			goLibrary.row("more/keyless", "64 concurrent sends without keys", keyless),
+		},
+		inEachLibrary("more/latency", "Milliseconds until a lone job starts (less is better)", loneJobs),
+		inEachLibrary("more/5ms", "A 5 ms handler in 16 slots", worker(load.Task{Role: load.Work, PauseMs: 5}, 16, 10_000)),
+		inEachLibrary("more/send64k", "64 concurrent sends of 64 KiB", senders(roomy, large, 64)),
+		inEachLibrary("more/work64k", "Jobs of 64 KiB in 16 slots", largeJobs),
+		[]row{
+			goLibrary.row("more/url", "`work --url` with 16 slots", worker(load.Task{Role: load.Post}, 16, 25_000)),
+			goLibrary.row("more/group", "One busy ordered group", ordered),
+		},
+	)
+}
+
+// clientTable prints a line for each measured trial that has a title, if there are any.
+func (r *report) clientTable(w io.Writer) {
+	first := r.systems[0].Name
+	headings := []string{"Work, in messages per second", first}
+	for _, s := range r.systems[1:] {
+		headings = append(headings, s.Name, first+" ÷ "+s.Name)
+	}
+	headings = append(headings, "Rounds")
+	var lines strings.Builder
+	for _, t := range r.trials {
+		ours := series{t, first}
+		if t.title == "" || len(r.rounds[ours]) == 0 {
+			continue
+		}
+		format, figure := "%.0f", perSecond
+		if t.task.Role == load.Time {
+			format, figure = "%.2f", medianMs
+		}
+		cells := []string{t.title, spread(format, r.each(ours, figure))}
+		for _, s := range r.systems[1:] {
+			theirs := series{t, s.Name}
+			cells = append(cells, spread(format, r.each(theirs, figure)), r.ratio(ours, theirs, figure))
+		}
+		fmt.Fprintf(&lines, "| %s | %d |\n", strings.Join(cells, " | "), len(r.rounds[ours]))
+	}
+	if lines.Len() > 0 {
+		fmt.Fprintf(w, "### Clients\n\n| %s |\n%s|\n%s\n", strings.Join(headings, " | "), strings.Repeat("|---", len(headings)), &lines)
+	}
+}

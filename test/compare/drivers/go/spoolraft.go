@@ -1,0 +1,33 @@
+package main
+
+import (
+	"context"
+	"os"
+	"strings"
+
+	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/test/compare/internal/load"
+)
+
+type spoolraft struct {
+	load.Task
+	client *client.Client
+}
+
+func newSpoolraft(task load.Task) library {
+	config := client.Config{Nodes: strings.Split(task.Nodes, ","), Key: os.Getenv("SPOOLER_KEY"), InOrder: true}
+	return spoolraft{task, must(client.New(config))}
+}
+
+func (s spoolraft) send(key string, payload []byte) {
+	must(s.client.Send(context.Background(), s.Queue, client.Message{Key: key, Payload: payload}))
+}
+
+func (s spoolraft) work(handle func([]byte)) {
+	consumer := client.Consumer{Client: s.client, Queue: s.Queue, Workers: s.Concurrency}
+	consumer.Handle = func(_ context.Context, d *client.Delivery) error {
+		handle(d.Payload)
+		return nil
+	}
+	check(consumer.Run(context.Background()))
+}

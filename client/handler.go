@@ -68,7 +68,9 @@ func (r *consumerRun) handle(leased context.Context, d *Delivery) error {
 		returned = r.handleThrough(ctx, waiting, r.Client.config.Middleware, &own)
 		// The methods of the returned error are the user's code too, and may panic. Call them once here, where
 		// isolate recovers the panic.
-		_, _ = errors.Is(returned, errExited), failureReason(returned)
+		if returned != nil {
+			_, _ = errors.Is(returned, errExited), failureReason(returned)
+		}
 	})
 	if err == nil {
 		err = returned

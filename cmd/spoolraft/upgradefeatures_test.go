@@ -191,6 +191,7 @@ func opens(j api.Job) func(*testing.T, *api.Client) error {
 }
 
 func subscribes(o api.SubscribeOptions) func(*testing.T, *api.Client) error {
+	o.RemoveFilter = o.Filter == nil // An earlier feature may have set one.
 	return func(t *testing.T, c *api.Client) error {
 		_, _ = c.CreateTopic(t.Context(), "events", api.TopicSettings{})
 		_, err := c.Subscribe(t.Context(), "events", "features", o)

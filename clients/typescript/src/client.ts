@@ -61,7 +61,7 @@ export class Client<P extends object = AnyPayloads> extends Admin<P> {
   }
 
   async #send(to: Destination, payload: unknown, { signal, ...options }: SendOptions = {}): Promise<Sent> {
-    const [sent] = await this.#wrap(to, [{ ...options, payload }], async ([message]) => {
+    const [sent] = await this.#wrap(to, [Object.assign(options, { payload })], async ([message]) => {
       checkOptions({ signal }, "signal");
       if (fitsHeaders(message)) return [await this.#sender.send(to, message, signal)];
       return (await this.#sendBatch(to, [message], { signal })).map(orThrow<Sent>);

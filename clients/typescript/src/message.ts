@@ -67,33 +67,51 @@ export interface Encoded {
 
 export function encode(message: Message): Encoded {
   checkOptions(message, ...MESSAGE_FIELDS);
-  const { payload, dedupKey, delayMs, deliverAt, priority = 0, attributes = {}, group, tenant, traceparent } = message;
+  const { payload, dedupKey, delayMs, deliverAt, priority = 0, attributes, group, tenant, traceparent } = message;
   checkMs("delayMs", delayMs, { zero: true });
   if (deliverAt !== undefined && delayMs) throw new TypeError("Pass either delayMs or deliverAt, not both.");
   if (!Number.isInteger(priority) || priority < 0 || priority > MAX_PRIORITY) {
     throw new TypeError(`priority must be an integer from 0 to ${MAX_PRIORITY}, but is ${inspect(priority)}.`);
   }
-  for (const [name, value] of Object.entries({ group, tenant, traceparent })) {
-    if (value === undefined) continue;
-    checkText(name, value);
-    if (/[^ -~]/.test(value)) throw new TypeError(`${name} must be ASCII, but is ${JSON.stringify(value)}.`);
-  }
-  if (typeOf(attributes) !== "Object" || Object.values(attributes).some((value) => typeof value !== "string")) {
-    throw new TypeError("attributes must be a plain object whose values are strings.");
-  }
-  const copy = Object.keys(attributes).length > 0 ? { ...attributes } : undefined;
-  const timing = {
+  checkAscii("group", group);
+  checkAscii("tenant", tenant);
+  checkAscii("traceparent", traceparent);
+  const copy = copyAttributes(attributes);
+  const { dedupString, dedupHash } = encodeKey(dedupKey);
+  // Spreading objects here would take longer than all the rest.
+  const fields = {
+    dedupString,
+    dedupHash,
     delaySeconds: wholeSeconds(delayMs) || undefined,
     deliverAt: encodeTime(deliverAt),
     priority: priority || undefined,
+    attributes: copy,
+    group,
+    tenant,
+    traceparent,
   };
   return {
     body: encodePayload(payload),
     keyed: dedupKey !== undefined,
     attributesHeader:
       copy && JSON.stringify(copy).replace(/[^ -~]/g, (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`),
-    fields: { ...encodeKey(dedupKey), ...timing, attributes: copy, group, tenant, traceparent },
+    fields,
   };
+}
+
+function checkAscii(name: string, value: string | undefined): void {
+  if (value === undefined) return;
+  checkText(name, value);
+  if (/[^ -~]/.test(value)) throw new TypeError(`${name} must be ASCII, but is ${JSON.stringify(value)}.`);
+}
+
+/** Returns undefined if there are none. */
+function copyAttributes(attributes: MessageOptions["attributes"]): MessageOptions["attributes"] {
+  if (attributes === undefined) return undefined;
+  if (typeOf(attributes) !== "Object" || Object.values(attributes).some((value) => typeof value !== "string")) {
+    throw new TypeError("attributes must be a plain object whose values are strings.");
+  }
+  return Object.keys(attributes).length > 0 ? { ...attributes } : undefined;
 }
 
 /** Returns the bytes by which the size of a batch is limited. */

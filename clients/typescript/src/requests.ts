@@ -160,7 +160,7 @@ export class Requests {
   sendBatch(to: Destination, messages: Encoded[]): Request<Outcomes> {
     return {
       ...post(`${this.#sendPath(to)}-batch`, (response) => readOutcomes(response, messages.length, false)),
-      ...json({ items: messages.map(({ fields, body }) => ({ ...fields, payloadBase64: body.toString("base64") })) }),
+      ...json({ items: messages.map(({ fields, body }) => ({ payloadBase64: body.toString("base64"), ...fields })) }),
       idempotent: messages.every((message) => message.keyed),
     };
   }

@@ -35,11 +35,11 @@ RELEASES = dict(
 _spools = itertools.count()
 
 
-def until(done: Callable[[], object]) -> None:
+def until(done: Callable[[], object], pause: float = 0.05) -> None:
     deadline = time.monotonic() + 120
     while not done():
         assert time.monotonic() < deadline, "the awaited state did not come"
-        time.sleep(0.05)
+        time.sleep(pause)
 
 
 @dataclass
@@ -133,6 +133,39 @@ class Observed(urllib3.PoolManager):
     def urlopen(self, method: str, url: str, redirect: bool = True, **options: Any) -> urllib3.BaseHTTPResponse:
         self._observe(url.partition("?")[0].rpartition("/")[2])
         return super().urlopen(method, url, redirect, **options)
+
+
+CALL = "Spoolraft-Call"
+
+
+class Meddler(urllib3.PoolManager):
+    """Applies one step to each send, and lets the later ones pass."""
+
+    def __init__(self, *steps: str, denials: int = 0) -> None:
+        super().__init__()
+        self.steps, self.denials, self.calls = list(steps), denials, []
+        self.waits: list[int] = []
+
+    def urlopen(self, method: str, url: str, redirect: bool = True, **options: Any) -> urllib3.BaseHTTPResponse:
+        headers, step = options["headers"], ""
+        if "/send" in url:
+            self.calls.append(headers.get(CALL, ""))
+            self.waits.append(int(headers.get("Spoolraft-Waited-Ms", 0)))
+            step = self.steps.pop(0) if self.steps else ""
+        if step == "forget":
+            headers[CALL] = "ticket=1-0; id=unrecorded"
+        elif step == "strip":
+            del headers[CALL]
+        elif step == "413":
+            return urllib3.HTTPResponse(b"", status=413, preload_content=False)
+        response = super().urlopen(method, url, redirect, **options)
+        if step == "lose":
+            response.drain_conn()
+            raise urllib3.exceptions.ProtocolError("lost")
+        if method == "GET" and self.denials:
+            self.denials -= 1
+            del response.headers["Spoolraft-Ticket"]
+        return response
 
 
 def recipe(page: str, name: str) -> str:

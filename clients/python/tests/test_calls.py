@@ -5,46 +5,12 @@ import subprocess
 import sys
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any
 
 import pytest
-import urllib3
-from conftest import ROOT, Scripted, Spool, until
+from conftest import ROOT, Meddler, Scripted, Spool, until
 
 import spoolraft
 from spoolraft import Message
-
-CALL = "Spoolraft-Call"
-
-
-class Meddler(urllib3.PoolManager):
-    """Applies one step to each send, and lets the later ones pass."""
-
-    def __init__(self, *steps: str, denials: int = 0) -> None:
-        super().__init__()
-        self.steps, self.denials, self.calls = list(steps), denials, []
-        self.waits: list[int] = []
-
-    def urlopen(self, method: str, url: str, redirect: bool = True, **options: Any) -> urllib3.BaseHTTPResponse:
-        headers, step = options["headers"], ""
-        if "/send" in url:
-            self.calls.append(headers.get(CALL, ""))
-            self.waits.append(int(headers.get("Spoolraft-Waited-Ms", 0)))
-            step = self.steps.pop(0) if self.steps else ""
-        if step == "forget":
-            headers[CALL] = "ticket=1-0; id=unrecorded"
-        elif step == "strip":
-            del headers[CALL]
-        elif step == "413":
-            return urllib3.HTTPResponse(b"", status=413, preload_content=False)
-        response = super().urlopen(method, url, redirect, **options)
-        if step == "lose":
-            response.drain_conn()
-            raise urllib3.exceptions.ProtocolError("lost")
-        if method == "GET" and self.denials:
-            self.denials -= 1
-            del response.headers["Spoolraft-Ticket"]
-        return response
 
 
 @pytest.mark.parametrize("count", [1, 3])
@@ -123,11 +89,22 @@ child and os.wait()
         assert sorted(process.communicate()[0]) == ["1", "2"]
 
 
+SETUP = """
+import asyncio, functools, os, sys, spoolraft
+from concurrent.futures import ThreadPoolExecutor
+queue, lines = os.environ["SPOOLER_QUEUE"], sys.stdin.read().split()
+"""
 PRODUCERS = {
     "sync": """
 client = spoolraft.Client()
 for line in lines:
     client.send(queue, line)
+""",
+    "64 threads": "list(ThreadPoolExecutor(64).map(functools.partial(spoolraft.Client().send, queue), lines))",
+    "64 tasks": """
+async def main(client):
+    await asyncio.gather(*(client.send(queue, line) for line in lines))
+asyncio.run(main(spoolraft.AsyncClient()))
 """,
     "async batch": "asyncio.run(spoolraft.AsyncClient().send_batch(queue, map(spoolraft.Message, lines)))",
 }
@@ -136,8 +113,7 @@ for line in lines:
 @pytest.mark.skipif(os.environ.get("TEST_TIER") == "ci", reason="needs TEST_TIER=all: runs every case of faults test")
 @pytest.mark.parametrize("producer", PRODUCERS)
 def test_a_producer_without_keys_passes_the_fault_test(binary: Path, tmp_path: Path, producer: str) -> None:
-    (tmp_path / "sent").write_text("order-1\norder-2\norder-3\norder-4\n")
-    setup = "import asyncio, os, sys, spoolraft\nqueue, lines = os.environ['SPOOLER_QUEUE'], sys.stdin.read().split()\n"
+    (tmp_path / "sent").write_text("".join(f"order-{n}\n" for n in range(64 if producer.startswith("64") else 4)))
     command = [binary, "faults", "test", "--sent", tmp_path / "sent", "--parallel", "--outage", "1s", "--"]
     env = {**os.environ, "PYTHONPATH": str(ROOT / "clients/python/src")}
-    subprocess.run([*command, sys.executable, "-B", "-c", setup + PRODUCERS[producer]], env=env, check=True)
+    subprocess.run([*command, sys.executable, "-B", "-c", SETUP + PRODUCERS[producer]], env=env, check=True)

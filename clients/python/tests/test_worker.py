@@ -281,8 +281,8 @@ def test_settlements_that_share_a_request_have_their_own_outcomes(
 
     first_sent, settling, settle = threading.Event(), [], Settler.settle
     monkeypatch.setattr(Settler, "settle", lambda *args: settling.append(None) or settle(*args))
-    monkeypatch.setattr("spoolraft._settler.MAX_REQUESTS", 1)
-    monkeypatch.setattr("spoolraft._settler.MAX_WAIT", 600)
+    monkeypatch.setattr("spoolraft._sharer.MAX_REQUESTS", 1)
+    monkeypatch.setattr("spoolraft._sharer.MAX_WAIT", 600)
     spool.client.send_batch("q", [spoolraft.Message(str(n)) for n in range(count)])
     worker = Worker(spool.connect(pool=Observed(observe)), "q", handler, concurrency=count)
     worker.run()
@@ -302,7 +302,7 @@ def test_a_slow_request_does_not_hold_up_other_settlements(spool: Spool, monkeyp
 
     overtaken = threading.Event()
     monkeypatch.setattr("spoolraft._worker.POLL_WAIT", 0)
-    monkeypatch.setattr("spoolraft._settler.MAX_REQUESTS", 1)
+    monkeypatch.setattr("spoolraft._sharer.MAX_REQUESTS", 1)
     spool.client.send_batch("q", map(spoolraft.Message, ["first", "second"]))
     observed = spool.connect(pool=Observed(hold_first))
     worker = Worker(observed, "q", lambda d: d.text == "first" or (first_sent.wait(), worker.stop()), concurrency=2)

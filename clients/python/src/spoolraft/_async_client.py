@@ -13,10 +13,11 @@ from collections.abc import Callable, Coroutine, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any, Concatenate, ParamSpec, TypeVar
 
-from ._client import Client
+from ._client import Client, _end
 from ._errors import Error, Unavailable
 from ._log import warn
-from ._messages import Delivery, Settlement, check_seconds
+from ._messages import Delivery, Message, Payload, Sent, Settlement
+from ._shared_send import SharedSend, can_share
 from ._threads import start_thread
 from ._transport import caller_gone
 
@@ -32,27 +33,23 @@ def _in_thread(
     @functools.wraps(method)
     async def call(self: AsyncClient, /, *args: P.args, **kwargs: P.kwargs) -> T:
         timeout: Any = kwargs.get("timeout")
-        check_seconds("timeout", timeout, infinite=True)
-        queued_at, gone = time.monotonic(), threading.Event()
+        end = _end(timeout)
 
         def run() -> T:
-            caller_gone.set(gone)
             if timeout:  # the wait for a thread counts too
-                kwargs["timeout"] = max(timeout - (time.monotonic() - queued_at), math.ulp(0))
+                kwargs["timeout"] = max(end - time.monotonic(), math.ulp(0))
             return method(self.sync, *args, **kwargs)
 
-        queued = self._executor().submit(contextvars.copy_context().run, run)
-        result = asyncio.wrap_future(queued)
-        try:
-            await asyncio.wait([result], timeout=timeout)
-            if queued.cancel():
-                raise Unavailable(f"The call ran out of time behind {MAX_THREADS} others, so nothing was sent.")
-            return await result
-        finally:
-            gone.set()
-            result.cancel()
+        late = Unavailable(f"The call ran out of time behind {MAX_THREADS} others, so nothing was sent.")
+        return await self._run(run, end, late)
 
     return call
+
+
+def _declared_as(
+    method: Callable[Concatenate[Client, P], T], coroutine: Callable[..., Coroutine[Any, Any, T]]
+) -> Callable[Concatenate[AsyncClient, P], Coroutine[Any, Any, T]]:
+    return functools.wraps(method)(coroutine)
 
 
 class AsyncClient:
@@ -91,7 +88,6 @@ class AsyncClient:
     delete_schedule = _in_thread(Client.delete_schedule)
     subscribe = _in_thread(Client.subscribe)
     unsubscribe = _in_thread(Client.unsubscribe)
-    send = _in_thread(Client.send)
     send_batch = _in_thread(Client.send_batch)
     publish = _in_thread(Client.publish)
     publish_batch = _in_thread(Client.publish_batch)
@@ -105,6 +101,37 @@ class AsyncClient:
     ack_and_send = _in_thread(Client.ack_and_send)
     ack_and_publish = _in_thread(Client.ack_and_publish)
     renew = _in_thread(Client.renew)
+
+    async def _send(self, queue: str, payload: Payload, *, timeout: float | None = None, **fields: Any) -> Sent:
+        client = self.sync
+        to, message = client._requests.to_queue(queue), Message(payload, **fields)
+        if client._middleware or not can_share(client._transport, to, message):  # middleware may block
+            return await self._send_in_thread(to, message, timeout=timeout)
+        end = _end(timeout)
+        send = SharedSend(client._transport, client._requests, to, message, end)
+        return await send.attempt_async() or await self._run(send.retry, end, send.error)
+
+    send = _declared_as(Client.send, _send)
+    _send_in_thread = _in_thread(Client._send)
+
+    async def _run(self, function: Callable[[], T], end: float, late: Error) -> T:
+        """Calls a function in a thread. It raises `late` if there is none before `end`."""
+        gone = threading.Event()
+
+        def run() -> T:
+            caller_gone.set(gone)
+            return function()
+
+        queued = self._executor().submit(contextvars.copy_context().run, run)
+        result = asyncio.wrap_future(queued)
+        try:
+            await asyncio.wait([result], timeout=end - time.monotonic() if end < math.inf else None)
+            if queued.cancel():
+                raise late
+            return await result
+        finally:
+            gone.set()
+            result.cancel()
 
     def _executor(self) -> ThreadPoolExecutor:
         """An outage would fill the loop's default executor, on which the application's DNS lookups depend."""

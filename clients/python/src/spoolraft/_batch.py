@@ -10,9 +10,9 @@ from dataclasses import dataclass, field
 from ._calls import SendCall
 from ._errors import Error, Refused, Unavailable
 from ._messages import Json
+from ._sharer import MAX_ITEMS
 from ._transport import Failure, History, Pace, Request, Response, Transport, error_of, may_retry
 
-MAX_ITEMS = 1000
 ITEM_WEIGHT = 128  # stands for the bytes that an item takes beside its payload and attributes
 NOT_SENT = "Not sent, because an earlier request of the batch failed"
 
@@ -44,6 +44,11 @@ def read_outcomes(response: Response, count: int, *, repeatable: bool = False) -
     if len(outcomes) != count:
         raise ValueError("the response has the wrong number of items")
     return outcomes
+
+
+def note_too_large(transport: Transport, weight: int) -> None:
+    """Learns from a proxy's refusal of a batch."""
+    transport.proxy_limit = min(transport.proxy_limit, weight / 2)
 
 
 class Batch:
@@ -101,7 +106,7 @@ class Batch:
             positions = [item.index - part[0].index for item in sent]
             outcomes, whole = self._attempt(sent, pace, send, positions)
             if whole and whole.too_large_for_proxy and len(sent) > 1:
-                transport.proxy_limit = min(transport.proxy_limit, sum(item.size + ITEM_WEIGHT for item in sent) / 2)
+                note_too_large(transport, sum(item.size + ITEM_WEIGHT for item in sent))
                 continue
             if whole and whole.too_large_for_proxy and (single := self._single(sent[0])):
                 try:

@@ -5,11 +5,10 @@ The rules are those of docs/reference/http-calls.md.
 
 from __future__ import annotations
 
-import contextlib
 import math
 import secrets
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from ._errors import Error, OutcomeUnknown
@@ -47,17 +46,16 @@ class Sessions:
             self._not_before = time.monotonic() + self._pause
             self._pause = min(2 * self._pause, LONGEST_PAUSE)
 
-    @contextlib.contextmanager
-    def call(self, *, keyed: bool) -> Iterator[SendCall]:
+    def begin(self, *, keyed: bool) -> SendCall:
         try:
             session = self._free.pop()
         except IndexError:
             session = Session()
-        call = SendCall(session, keyed)
-        try:
-            yield call
-        finally:
-            self._free.append(call.session)
+        return SendCall(session, keyed)
+
+    def end(self, call: SendCall) -> None:
+        """Lets a later call use the session, and so replace the cluster's record of this one."""
+        self._free.append(call.session)
 
 
 @dataclass
@@ -87,6 +85,11 @@ class SendCall:
             self.session.number += 1
             session = f"session={self.session.name}; number={self.session.number}"
             self.name = f"ticket={ticket}; id={secrets.token_hex(16)}; {session}"
+
+    def take_over(self, shared: SendCall, error: Error) -> None:
+        """Continues a shared call for one of its messages, which has failed."""
+        self.name = shared.name
+        self.note(error)
 
     def header(self, positions: Sequence[int]) -> str:
         """Names a request with the messages at these ascending positions of the call."""

@@ -29,7 +29,8 @@ from ._messages import (
     without_none,
 )
 from ._middleware import Middleware, Sending, check_middleware, send_through
-from ._requests import MAX_PAGE, Destination, Page, Requests, attributes_header, fits_headers, flag
+from ._requests import MAX_PAGE, Destination, Page, Requests, fits_headers, flag, size_of
+from ._shared_send import SharedSend, can_share
 from ._transport import TICK, History, Pace, Request, Transport
 
 T = TypeVar("T")
@@ -95,7 +96,7 @@ class Client:
         self.close()
 
     def close(self) -> None:
-        """Closes idle connections."""
+        """Closes idle connections and ends idle threads."""
         self._transport.close()
 
     def _call(self, request: Request[T], end: float) -> T:
@@ -408,10 +409,15 @@ class Client:
 
     def _wrap_send(self, to: Destination, message: Message, send: Callable[[Message], Sent]) -> Sent:
         """Calls `send` inside the middleware."""
+        if not self._middleware:
+            return send(message)
         sending = Sending(to.operation, to.name, [message])
         return send_through(self._middleware, sending, lambda final: [send(final[0])])[0]
 
     def _send_one(self, to: Destination, message: Message, timeout: float | None) -> Sent:
+        if can_share(self._transport, to, message):
+            send = SharedSend(self._transport, self._requests, to, message, _end(timeout))
+            return send.attempt() or send.retry()
         if fits_headers(message):
             return self._call(self._requests.send(to, message), _end(timeout))
         [result] = self._send_batch(to, [message], _end(timeout))
@@ -436,12 +442,10 @@ class Client:
             return self._requests.send_batch(to, [messages[item.index] for item in part])
 
         def single(item: Item) -> Request[Outcomes] | None:
-            return self._requests.send_item(to, messages[item.index])
+            message = messages[item.index]
+            return self._requests.send_item(to, message) if fits_headers(message) else None
 
-        items = [
-            Item(i, len(m.body) + len(attributes_header(m) or ""), bool(m.dedup_key), m.group)
-            for i, m in enumerate(messages)
-        ]
+        items = [Item(i, size_of(m), bool(m.dedup_key), m.group) for i, m in enumerate(messages)]
         Batch(self._transport, request, lambda: Pace(self._transport, end=end), single, stores=True).run(items)
         results = [(item.result, item.idempotent) for item in items]
         return [r if isinstance(r, Error) else Sent(r["id"], keyed and r["status"] == 200) for r, keyed in results]

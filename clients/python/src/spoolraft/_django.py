@@ -16,11 +16,14 @@ from ._log import warn
 
 OUTBOX_ATTEMPT_FOR = 0.5  # how long a request tries to send its task; the test fixture raises it, as it has no relay
 
+_NOTHING = contextlib.nullcontext()
+
 
 def _loaded(name: str) -> Any:
-    module = sys.modules.get(name)
+    if not (module := sys.modules.get(name)):
+        return None
     settings = getattr(sys.modules.get("django.conf"), "settings", None)
-    return module if module and settings is not None and settings.configured else None
+    return module if settings is not None and settings.configured else None
 
 
 def close_connections() -> None:
@@ -47,9 +50,12 @@ class Caches:
     def __init__(self) -> None:
         self._idle: list[dict[str, object]] = []
 
-    @contextlib.contextmanager
-    def lend(self) -> Iterator[None]:
+    def lend(self) -> contextlib.AbstractContextManager[None]:
         """Gives the current context clients that no other handler is using."""
+        return self._lend() if "django" in sys.modules else _NOTHING
+
+    @contextlib.contextmanager
+    def _lend(self) -> Iterator[None]:
         if self._idle:
             with contextlib.suppress(IndexError):  # another thread was faster
                 for alias, client in self._idle.pop().items():
@@ -69,12 +75,13 @@ def _caches() -> Any:
     return getattr(_loaded("django.core.cache"), "caches", None)
 
 
-@contextlib.asynccontextmanager
-async def async_request() -> AsyncIterator[None]:
+def async_request() -> contextlib.AbstractAsyncContextManager[None]:
     """Gives a coroutine's queries their own thread and connection, as an ASGI request has."""
-    if not _loaded("django.db"):
-        yield
-        return
+    return _asgi_request() if _loaded("django.db") else _NOTHING
+
+
+@contextlib.asynccontextmanager
+async def _asgi_request() -> AsyncIterator[None]:
     asgiref = importlib.import_module("asgiref.sync")
     async with asgiref.ThreadSensitiveContext():
         try:

@@ -21,8 +21,9 @@ from ._lease import Renewer
 from ._log import describe, warn
 from ._messages import Delivery, Settlement, check_seconds
 from ._runner import Call, Runner, is_async
-from ._settler import MAX_WAIT, Settler
+from ._settler import Settler
 from ._shutdown import Shutdown
+from ._slots import Slots
 from ._threads import Pool, Task, start_thread
 from ._transport import TICK
 
@@ -53,14 +54,15 @@ class Jobs:
         self,
         client: Client,
         options: Options,
+        slots: Slots[Delivery],
         shutdown: Shutdown,
         loop: asyncio.AbstractEventLoop | None,
         fail: Callable[[BaseException], None],
         around: Callable[[Delivery], ExitStack],
     ) -> None:
-        self.freed: SimpleQueue[None] = SimpleQueue()  # gets an item when a message leaves its slot
         self.receiving = True
         self._options = options
+        self._slots = slots
         self._is_async = is_async(options.handler)
         self._shutdown = shutdown
         self._fail = fail
@@ -74,21 +76,37 @@ class Jobs:
         self._newest: set[Delivery] = set()  # those of the latest receive whose handlers have not returned
 
     def start(self, deliveries: Sequence[Delivery]) -> None:
-        """Starts the handlers. That can take long on a busy machine, so all leases are kept first."""
+        """Starts the idle handlers. That can take long on a busy machine, so all leases are kept first."""
         for delivery in deliveries:
             self._renewer.add(delivery)
-        self._newest = set(deliveries)
         for delivery in deliveries:
-            handling = None
             self._await_confirmation(delivery)
-            if not self._shutdown.begun and not delivery._state.lost:
-                handle = functools.partial(self._handle, delivery)
-                around = functools.partial(self._around, delivery)
-                try:
-                    handling = self._runner.start(handle, self._waker(delivery), around, on_loop=self._is_async)
-                except Exception as e:  # the system has no threads or memory left, which is not the message's fault
-                    self._fail(e)
-            self._woken.put((delivery, self._process(delivery, handling, time.monotonic())))
+        self._newest = set(deliveries)
+        for delivery in self._slots.add(deliveries):
+            self._start_handler(delivery)
+
+    def _start_handler(self, delivery: Delivery) -> None:
+        handling, started_at = None, time.monotonic()
+        if not self._shutdown.begun and not delivery._state.lost:
+            handle = functools.partial(self._handle, delivery)
+            on_done = functools.partial(self._on_return, delivery)
+            around = functools.partial(self._around, delivery)
+            try:
+                handling = self._runner.start(handle, on_done, around, on_loop=self._is_async)
+            except Exception as e:  # the system has no threads or memory left, which is not the message's fault
+                self._fail(e)
+        self._woken.put((delivery, self._process(delivery, handling, started_at)))
+
+    def _on_return(self, delivery: Delivery, handling: Call) -> None:
+        """Runs where the handler did, so that a thread or an event loop goes on to the next job without a switch."""
+        if handling.succeeded:
+            self._pass_on_handler(delivery, handling.started_at)
+        self._woken.put((delivery, None))
+
+    def _pass_on_handler(self, delivery: Delivery, started_at: float) -> None:
+        was_running = self._slots.finish(delivery, time.monotonic() - started_at)
+        if was_running and not self._shutdown.begun and (successor := self._slots.start()):
+            self._start_handler(successor)
 
     def _await_confirmation(self, delivery: Delivery) -> None:
         """Returns once the lease is known to hold or to be lost, or when the shutdown begins."""
@@ -99,8 +117,9 @@ class Jobs:
             state.check()
 
     def _handle(self, delivery: Delivery) -> object:
-        delivery._state.check()  # the call may have waited for its thread or its event loop
-        if delivery._state.lost:
+        state = delivery._state
+        state.check()  # the call may have waited for its thread or its event loop
+        if state.lost:
             raise Cancelled
         return self._options.handler(delivery)
 
@@ -110,8 +129,8 @@ class Jobs:
             start_thread("renew", lambda: self._renewer.run(self._report_renewal))
             start_thread("receive", receive)
             next_tick = 0.0
-            while self.receiving or self._steps or not self._woken.empty():
-                patience = LINGER if self._lingers() else MAX_WAIT if self._settler.waiting else TICK
+            while self.receiving or self._slots.held:
+                patience = LINGER if self._lingers() else TICK
                 try:
                     self._resume(*self._woken.get(timeout=patience))
                 except Empty:
@@ -119,6 +138,7 @@ class Jobs:
                 for _ in range(self._woken.qsize()):
                     self._resume(*self._woken.get())
                 if time.monotonic() >= next_tick:
+                    self._return_buffer()
                     self._resume_all()
                     next_tick = time.monotonic() + TICK
                 if not self._lingers():
@@ -136,6 +156,10 @@ class Jobs:
         so the next receive is a full one too.
         """
         return bool(self._newest) and self._settler.can_wait()
+
+    def _return_buffer(self) -> None:
+        for delivery in self._slots.give_up(at_once=self._shutdown.begun):
+            self._resume(delivery, self._process(delivery, None, time.monotonic()))
 
     def _resume_all(self) -> None:
         for delivery in list(self._steps):
@@ -166,7 +190,8 @@ class Jobs:
         else:
             yield from self._settle(Settlement(delivery, "release"))
         self._renewer.remove(delivery)
-        self.freed.put(None)
+        self._pass_on_handler(delivery, started_at)
+        self._slots.remove()
 
     def _await_handler(
         self, delivery: Delivery, handling: Call
@@ -178,7 +203,7 @@ class Jobs:
             now, end = time.monotonic(), min(timeout_at, self._shutdown.drain_deadline())
             if now >= end:
                 state.cancel("timeout" if end == timeout_at else "shutdown")
-            if state.cancelled.is_set():
+            if state.cancel_reason:
                 handling.cancel()
             if now >= min(end + CANCEL_GRACE, self._shutdown.aborted_at):
                 state.abandoned = True
@@ -253,7 +278,7 @@ class Jobs:
             return float(delay)
 
         try:
-            asking = self._runner.start(seconds, self._waker(delivery))
+            asking = self._runner.start(seconds, lambda _: self._woken.put((delivery, None)))
         except RuntimeError as e:  # the system has no threads left
             return None, e
         while not asking.done and time.monotonic() < asking.started_at + BACKOFF_TIMEOUT:

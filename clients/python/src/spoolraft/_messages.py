@@ -25,6 +25,8 @@ MAX_PRIORITY = 9
 MAX_KEY_LENGTH = 256  # of a deduplication key that is sent as text
 NOT_IN_KEYS = re.compile(r"[\x00-\x1f\x7f\ud800-\udfff]")
 
+_PAYLOAD_ENCODER = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"))
+
 
 @dataclass(frozen=True)
 class Message:
@@ -48,11 +50,13 @@ class Message:
         object.__setattr__(self, "payload", serialize(self.payload))
         for name in ("dedup_key", "group", "traceparent", "tenant"):
             value = getattr(self, name)
-            if value is not None and not isinstance(value, str):
+            if value is None:
+                continue
+            if not isinstance(value, str):
                 raise TypeError(f"{name} must be a str, not {type(value).__name__}")
-            if value is not None and (not value.strip() or NOT_IN_KEYS.search(value)):
+            if not value.strip() or NOT_IN_KEYS.search(value):
                 raise ValueError(f"{name} must be text without control characters and not empty, but is {value!r}")
-            if value is not None and name != "dedup_key" and not value.isascii():
+            if name != "dedup_key" and not value.isascii():
                 raise ValueError(f"{name} must be ASCII, but is {value!r}")
         for name, value in (self.attributes or {}).items():
             if not isinstance(name, str) or not isinstance(value, str):
@@ -143,7 +147,7 @@ class Delivery(Walkable):
 
     def sleep(self, seconds: float) -> None:
         """Sleeps, but raises Cancelled as soon as `raise_if_cancelled` would."""
-        if self._state.cancelled.wait(seconds):
+        if self._state.await_cancellation(seconds):
             raise Cancelled
 
 
@@ -178,12 +182,12 @@ class Settlement:
 
 
 def serialize(payload: Payload) -> bytes | str:
-    if isinstance(payload, bytes | str):
+    if isinstance(payload, (bytes, str)):
         return payload
-    if not isinstance(payload, dict | list):
+    if not isinstance(payload, (dict, list)):
         raise TypeError(f"the payload must be bytes, str, dict or list, not {type(payload).__name__}; convert it first")
     try:
-        return json.dumps(payload, ensure_ascii=False, allow_nan=False, separators=(",", ":"))
+        return _PAYLOAD_ENCODER.encode(payload)
     except (TypeError, ValueError) as e:
         raise TypeError(f"JSON cannot hold the payload, so nothing was sent: {e}") from e
 
@@ -270,13 +274,18 @@ def encode_message(m: Message) -> Json:
 
 
 def encode_settlement(s: Settlement) -> Json:
-    reason = truncate_reason(s.reason)
-    item = {"lease": s.delivery.lease, "op": s.op, "delaySeconds": whole_seconds(s.delay), "reason": reason}
-    return without_none(item)
+    item: Json = {"lease": s.delivery.lease, "op": s.op}
+    if s.delay is not None:
+        item["delaySeconds"] = whole_seconds(s.delay)
+    if s.reason:
+        item["reason"] = truncate_reason(s.reason)
+    return item
 
 
 def decode_delivery(item: Json, state: LeaseState) -> Delivery:
-    return Delivery(
+    """Sets all fields at once, because the constructor of a frozen class takes longer than a quick job."""
+    delivery = object.__new__(Delivery)
+    vars(delivery).update(
         id=item["id"],
         payload=item["payload"].encode() if "payload" in item else base64.b64decode(item["payloadBase64"]),
         lease=item["lease"],
@@ -296,3 +305,4 @@ def decode_delivery(item: Json, state: LeaseState) -> Delivery:
         priority=item.get("priority", 0),
         _state=state,
     )
+    return delivery

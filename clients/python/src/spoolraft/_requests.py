@@ -49,6 +49,10 @@ def fits_headers(m: Message) -> bool:
     return len(attributes_header(m) or "") <= MAX_ATTRIBUTES_HEADER
 
 
+def size_of(m: Message) -> int:
+    return len(m.body) + len(attributes_header(m) or "")
+
+
 def flag(value: bool) -> str | None:
     """Returns a query parameter that is left out if it is false."""
     return "true" if value else None
@@ -187,28 +191,36 @@ class Requests:
         return _repeatable(Request("POST", f"{self._spool}/ack-and-send", send.read, headers=headers, body=send.body))
 
     def send_batch(self, to: Destination, messages: Sequence[Message]) -> Request[Outcomes]:
+        return self.send_encoded(to, [encode_message(m) for m in messages])
+
+    def send_encoded(self, to: Destination, items: Sequence[Json]) -> Request[Outcomes]:
         return Request(
             "POST",
             f"{to.path}-batch",
-            lambda response: read_outcomes(response, len(messages)),
+            lambda response: read_outcomes(response, len(items)),
             headers=JSON_HEADERS,
-            body=_encode({"items": [encode_message(m) for m in messages]}),
-            idempotent=all(m.dedup_key for m in messages),
+            body=_encode({"items": items}),
+            idempotent=all("dedupString" in item or "dedupHash" in item for item in items),
         )
 
-    def send_item(self, to: Destination, m: Message) -> Request[Outcomes] | None:
+    def send_item(self, to: Destination, m: Message) -> Request[Outcomes]:
         """Returns a plain send that reads like a batch of one. It is smaller, because it needs no base64."""
 
         def read(response: Response) -> Outcomes:
             return [{"id": send.read(response).id, "status": response.status}]
 
-        if not fits_headers(m):
-            return None
         send = self.send(to, m)
         return Request("POST", send.path, read, headers=send.headers, body=send.body, idempotent=send.idempotent)
 
     def receive(
-        self, queue: str, key: str, count: int, wait: float, lease: float | None = None, per_group: int = 1
+        self,
+        queue: str,
+        key: str,
+        count: int,
+        wait: float,
+        lease: float | None = None,
+        per_group: int = 1,
+        ahead: int = 0,
     ) -> Request[list[Delivery]]:
         """Always receives a batch, because headers cannot carry large attributes."""
         query = {
@@ -218,7 +230,8 @@ class Requests:
             "perGroup": None if per_group == 1 else per_group,
             "receiveKey": key,
         }
-        path, headers = f"{self._queue(queue)}/recv-batch", {"Prefer": "wait-for-rate-limit"}
+        path = f"{self._queue(queue)}/recv-batch"
+        headers = {"Prefer": "wait-for-rate-limit", "Spoolraft-Ahead": ahead or None}
         return Request("POST", path, _read_deliveries, query, headers, wait=wait, final_kind="rate_limited")
 
     def leases_of(self, receive: Request[list[Delivery]]) -> Request[list[Delivery]]:
@@ -260,7 +273,7 @@ class Requests:
 
         def read(response: Response) -> float:
             _read_nothing(response)
-            return _lease_deadline(response, response.headers.get("Spooler-Lease-Expires-At"))
+            return _lease_deadline(response) if "Spooler-Lease-Expires-At" in response.headers else math.inf
 
         query = {"leaseSeconds": whole_seconds(lease)}
         return Request("POST", f"{self._spool}/renew", read, query, {"Spooler-Lease": d.lease})
@@ -368,15 +381,16 @@ def _read_deliveries(response: Response) -> list[Delivery]:
     if response.status == 204:
         return []
     backoff = response.headers.get("Spooler-Retry-Backoff") == "true"
+    deadline = _lease_deadline(response)
     return [
-        decode_delivery(item, LeaseState(_lease_deadline(response, item.get("leaseExpiresAt")), backoff))
+        decode_delivery(item, LeaseState(deadline if "leaseExpiresAt" in item else math.inf, backoff))
         for item in response.json()["items"]
     ]
 
 
-def _lease_deadline(response: Response, expires_at: str | None) -> float:
+def _lease_deadline(response: Response) -> float:
     """Uses the server's clock only, because the client's may differ."""
-    return response.began + lease_remaining(response.headers) if expires_at else math.inf
+    return response.began + lease_remaining(response.headers)
 
 
 def lease_remaining(headers: Mapping[str, str]) -> float:

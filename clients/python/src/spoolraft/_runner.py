@@ -9,7 +9,9 @@ import inspect
 import os
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
+from types import AsyncGeneratorType, GeneratorType
+from typing import TypeGuard
 
 from . import _django
 from ._errors import Cancelled
@@ -27,6 +29,11 @@ _loop_locks: dict[int, threading.Lock] = {}
 
 def is_async(function: Callable[..., object]) -> bool:
     return inspect.iscoroutinefunction(function) or inspect.iscoroutinefunction(type(function).__call__)
+
+
+def _is_awaitable(result: object) -> TypeGuard[Awaitable[object]]:
+    """`inspect` takes longest for the usual result."""
+    return result is not None and inspect.isawaitable(result)
 
 
 def shared_loop() -> asyncio.AbstractEventLoop:
@@ -53,9 +60,10 @@ class Call(Task):
     """One call of a function and, if that returns an awaitable, of the awaitable."""
 
     def __init__(
-        self, function: Callable[[], object], on_done: Callable[[], None], around: Around, runner: Runner
+        self, function: Callable[[], object], on_done: Callable[[Call], None], around: Around, runner: Runner
     ) -> None:
-        super().__init__(function, on_done)
+        super().__init__(function)
+        self._report = on_done
         self.started_at = time.monotonic()
         self.result: object = None
         self._error: BaseException | None = None
@@ -67,6 +75,7 @@ class Call(Task):
         self._cancelled = False
 
     def run(self) -> None:
+        self.started_at = time.monotonic()
         pid = os.getpid()
         self._context.run(_django.end_request)
         self._context.run(self._call)
@@ -78,7 +87,7 @@ class Call(Task):
         try:
             with self._runner.caches.lend(), self._around() as entered:
                 self.result = self._function()
-                if self.result is not None and inspect.isawaitable(self.result):
+                if _is_awaitable(self.result):
                     self._exit_after_awaiting(entered.pop_all())
         except BaseException as e:  # sys.exit is a failure too
             self._failed(e)
@@ -93,18 +102,25 @@ class Call(Task):
         self.result, self._error, self._reason = None, error, describe(error)
 
     def finish(self) -> None:
-        if inspect.isawaitable(result := self.result):
+        result = self.result
+        if _is_awaitable(result):
             try:
                 return self.run_on_loop(lambda: result)
             except Exception as e:  # the loop is closed or could not be created
                 self._failed(e)
-        if inspect.isgenerator(result) or inspect.isasyncgen(result):
+        if isinstance(result, (GeneratorType, AsyncGeneratorType)):
             self._failed(TypeError(NO_GENERATORS))
-        super().finish()
+        self.done = True
+        self._report(self)
+
+    @property
+    def succeeded(self) -> bool:
+        return self.done and self._error is None
 
     def run_on_loop(self, function: Callable[[], object]) -> None:
         loop = self._runner.loop or shared_loop()
-        loop.call_soon_threadsafe(lambda: loop.create_task(self._await(function)), context=self._context)
+        call_soon = loop.call_soon if asyncio._get_running_loop() is loop else loop.call_soon_threadsafe
+        call_soon(lambda: loop.create_task(self._await(function)), context=self._context)
 
     async def _await(self, function: Callable[[], object]) -> None:
         self._task = asyncio.current_task()
@@ -114,7 +130,7 @@ class Call(Task):
                     if self._cancelled:
                         raise Cancelled
                     self.result = function()
-                    while inspect.isawaitable(self.result):
+                    while _is_awaitable(self.result):
                         self.result = await self.result
         except BaseException as e:
             self._failed(e)
@@ -146,7 +162,7 @@ class Runner:
     def start(
         self,
         function: Callable[[], object],
-        on_done: Callable[[], None],
+        on_done: Callable[[Call], None],
         around: Around = contextlib.ExitStack,
         *,
         on_loop: bool = False,

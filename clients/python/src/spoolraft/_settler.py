@@ -6,21 +6,19 @@ import contextlib
 import math
 import time
 from collections.abc import Callable, Generator, Iterator, Sequence
-from dataclasses import dataclass, field
 
-from ._batch import MAX_ITEMS, Outcomes
+from ._batch import Outcomes
 from ._client import Client
 from ._errors import Error, OutcomeUnknown
 from ._lease import ERROR_PAUSE, as_error, failover_within
 from ._messages import Delivery, Json, Settlement
+from ._sharer import Member, Sharer
 from ._threads import Pool, Task
 from ._transport import Failure, History, Pace, is_retryable
 from ._untraced import untraced
 
-MAX_REQUESTS = 2  # how many shared requests may be in flight before settlements wait for one to end
-MAX_WAIT = 0.02  # limits that wait, so that slow requests do not hold up later settlements
 MAX_LINGER = 0.002  # limits the wait for the other quick handlers of a receive
-MAX_THREADS = 8  # limits the requests in flight even then
+MAX_THREADS = 8  # limits the requests in flight, however slow they are
 GATEWAY_ERRORS = 30  # how often in a row a request is repeated after a rejection that may be a gateway's
 SETTLE_GRACE = 5.0  # how long a settlement is still tried after the drain deadline or the end of its lease
 
@@ -35,47 +33,50 @@ def may_be_from_gateway(e: Error) -> bool:
     return not is_temporary(e) and not e.kind and e.status > 400
 
 
-@dataclass
-class _Attempt:
-    settlement: Settlement
-    pace: Pace
-    wake: Callable[[], None]
-    queued_at: float = field(default_factory=time.monotonic)
-    outcome: Json | Failure | None = None
+class _Attempt(Member):
+    """A first attempt has no `pace` until it fails."""
+
+    def __init__(self, settlement: Settlement, pace: Pace | None, wake: Callable[[], object]) -> None:
+        self.settlement = settlement
+        self.pace = pace
+        self.wake = wake
+        self.outcome: Json | Failure | None = None
 
 
 class Settler:
-    """Settlements accumulate until `flush` is called, and while earlier requests are in flight.
+    """Settlements accumulate until `flush` is called, and then while earlier requests are in flight.
 
     A retry shares a request only with retries of the same operation, so it cannot delay the others. Only one thread may
     call the methods, and none of them blocks.
     """
 
     def __init__(self, client: Client, drain_deadline: Callable[[], float]) -> None:
-        self.waiting: dict[str, list[_Attempt]] = {}  # first attempts under "", and retries under their operation
+        self._waiting: dict[str, list[_Attempt]] = {}  # first attempts under "", and retries under their operation
+        self._waiting_since = -math.inf
         self._client = client
         self._drain_deadline = drain_deadline
-        self._pool = Pool("settle")
-        self._in_flight: list[Task] = []
+        self._sharer = Sharer("settle", MAX_THREADS)
+        self._postponing = Pool("settle")
 
     def settle(self, settlement: Settlement, wake: Callable[[], None]) -> Iterator[None]:
-        """Yields while it waits, and calls `wake` when a response arrives. It raises the error on which it gives up.
+        """Yields while it waits, and calls `wake` when a response arrives. It raises the error on which it gives up."""
+        start = time.monotonic()
+        attempt = self._queue("", _Attempt(settlement, None, wake))
+        while attempt.outcome is None:
+            yield
+        if isinstance(attempt.outcome, Failure):
+            yield from self._retry(attempt, start)
 
-        It retries while the lease lasts and the drain deadline allows, and for SETTLE_GRACE after that.
-        """
-        start, state = time.monotonic(), settlement.delivery._state
+    def _retry(self, attempt: _Attempt, start: float) -> Iterator[None]:
+        """Retries while the lease lasts and the drain deadline allows, and for SETTLE_GRACE after that."""
+        settlement, pace, history = attempt.settlement, attempt.pace, History()
+        state = settlement.delivery._state
+        assert pace is not None
 
         def deadline() -> float:
             return max(start, min(state.lost_at, state.deadline, self._drain_deadline())) + SETTLE_GRACE
 
-        pace, history = Pace(self._client._transport, deadline, failover_within(state.deadline)), History()
-        while True:
-            attempt = _Attempt(settlement, pace, wake)
-            self.waiting.setdefault("" if pace.attempts == 1 else settlement.op, []).append(attempt)
-            while (outcome := attempt.outcome) is None:
-                yield
-            if not isinstance(outcome, Failure):
-                return
+        while isinstance(outcome := attempt.outcome, Failure):
             error = history.record(outcome, pace)
             if error.kind == "stale_token" and isinstance(error, OutcomeUnknown):
                 return  # the attempt whose response was lost has probably succeeded, without a receipt
@@ -88,6 +89,15 @@ class Settler:
             if resume > deadline():
                 raise error
             pace.attempts += 1
+            attempt = self._queue(settlement.op, _Attempt(settlement, pace, attempt.wake))
+            while attempt.outcome is None:
+                yield
+
+    def _queue(self, lane: str, attempt: _Attempt) -> _Attempt:
+        if not self._waiting:
+            self._waiting_since = time.monotonic()
+        self._waiting.setdefault(lane, []).append(attempt)
+        return attempt
 
     def postpone(
         self, delivery: Delivery, delay: float, reason: str, wake: Callable[[], None]
@@ -102,43 +112,31 @@ class Settler:
                 transport.attempt(self._client._requests.postpone(delivery, delay, reason), pace)
                 state.settled = True
 
-        self._pool.submit_or_run(task := Task(send, wake))
+        self._postponing.submit_or_run(task := Task(send, wake))
         while not task.done:
             yield
         return state.settled
 
     def can_wait(self) -> bool:
         """Reports whether there are settlements to send, and all of them are recent."""
-        oldest = min((attempts[0].queued_at for attempts in self.waiting.values()), default=-math.inf)
-        return time.monotonic() < oldest + MAX_LINGER
+        return bool(self._waiting) and time.monotonic() < self._waiting_since + MAX_LINGER
 
     def flush(self) -> None:
-        """Starts the requests that are due."""
-        self._in_flight = [task for task in self._in_flight if not task.done]
-        while self.waiting and len(self._in_flight) < MAX_THREADS:
-            kind, attempts = next(iter(self.waiting.items()))
-            if len(self._in_flight) >= MAX_REQUESTS and time.monotonic() < attempts[0].queued_at + MAX_WAIT:
-                return
-            del self.waiting[kind]
-            if rest := attempts[MAX_ITEMS:]:
-                self.waiting[kind] = rest
-            self._start(attempts[:MAX_ITEMS])
+        for lane, attempts in self._waiting.items():
+            self._sharer.join(lane, attempts, self._carry, math.inf)
+        self._waiting.clear()
 
-    def _start(self, attempts: Sequence[_Attempt]) -> None:
-        @untraced()
-        def send() -> None:
-            pace = max((attempt.pace for attempt in attempts), key=lambda pace: pace.timeout)
-            for attempt, outcome in zip(attempts, self._attempt([a.settlement for a in attempts], pace), strict=True):
-                if pace.attempts == 1:
-                    attempt.pace.shortcut = pace.shortcut
-                attempt.outcome = outcome
-
-        def wake() -> None:
-            for attempt in attempts:
-                attempt.wake()
-
-        self._in_flight.append(task := Task(send, wake))
-        self._pool.submit_or_run(task)
+    @untraced()
+    def _carry(self, attempts: Sequence[_Attempt]) -> None:
+        settlements = [attempt.settlement for attempt in attempts]
+        pace = max((attempt.pace for attempt in attempts if attempt.pace), key=lambda pace: pace.timeout, default=None)
+        if pace is None:
+            patience = failover_within(max(s.delivery._state.deadline for s in settlements))
+            pace = Pace(self._client._transport, lambda: math.inf, patience)
+        for attempt, outcome in zip(attempts, self._attempt(settlements, pace), strict=True):
+            if isinstance(outcome, Failure) and attempt.pace is None:
+                attempt.pace = pace.until(math.inf)
+            attempt.outcome = outcome
 
     def _attempt(self, settlements: Sequence[Settlement], pace: Pace) -> Outcomes:
         transport, requests = self._client._transport, self._client._requests
@@ -156,4 +154,5 @@ class Settler:
             return [Failure(as_error(e))] * len(settlements)
 
     def close(self) -> None:
-        self._pool.close()
+        self._sharer.close()
+        self._postponing.close()

@@ -29,8 +29,8 @@ class LeaseState:
     work_done: bool = False  # only bookkeeping remains, so the worker acks however the handler ends
     abandoned: bool = False  # the worker has stopped waiting for the handler
     lost_at: float = math.inf
-    cancelled: threading.Event = field(default_factory=threading.Event)
     cancel_reason: CancelReason | None = None
+    _sleepers: list[threading.Event] = field(default_factory=list)  # an event costs too much for every message
     _settlements: list[None] = field(default_factory=list)  # one for each in flight; appends and pops are atomic
 
     def __reduce__(self) -> tuple[type[LeaseState], tuple[()]]:
@@ -54,7 +54,18 @@ class LeaseState:
     def cancel(self, reason: CancelReason) -> None:
         """Tells the handler to stop. The first reason stays."""
         self.cancel_reason = self.cancel_reason or reason
-        self.cancelled.set()
+        for sleeper in self._sleepers.copy():
+            sleeper.set()
+
+    def await_cancellation(self, seconds: float) -> bool:
+        """Reports whether the handler has been cancelled, or is within that time."""
+        if seconds > 0:
+            sleeper = threading.Event()
+            self._sleepers.append(sleeper)
+            if not self.cancel_reason:
+                sleeper.wait(seconds)
+            self._sleepers.remove(sleeper)
+        return self.cancel_reason is not None
 
     def check(self) -> None:
         """Notices an expiry, even while a renewal hangs."""

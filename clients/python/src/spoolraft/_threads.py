@@ -7,7 +7,7 @@ import threading
 import time
 from collections import deque
 from collections.abc import Callable
-from queue import SimpleQueue
+from queue import Empty, SimpleQueue
 
 
 def start_thread(name: str, target: Callable[[], None]) -> threading.Thread:
@@ -37,7 +37,15 @@ class Task:
 class Pool:
     """Runs tasks in lasting threads, so that thread-local resources such as connections are reused."""
 
-    def __init__(self, name: str, limit: float = math.inf, on_exit: Callable[[], None] = lambda: None) -> None:
+    def __init__(
+        self,
+        name: str,
+        limit: float = math.inf,
+        on_exit: Callable[[], None] = lambda: None,
+        idle_for: float | None = None,
+    ) -> None:
+        """With `idle_for`, a thread ends after so many seconds without a task."""
+        self._idle_for = idle_for
         self._name = name
         self._spare = limit
         self._on_exit = on_exit
@@ -72,7 +80,8 @@ class Pool:
             task.finish()
 
     def _serve(self, inbox: SimpleQueue[Task | None]) -> None:
-        while task := inbox.get():
+        thread = threading.current_thread()
+        while task := self._next_task(thread, inbox):
             task.run()
             with self._lock:
                 if self._waiting:
@@ -80,10 +89,21 @@ class Pool:
                 elif self._closed or task.abandoned:
                     inbox.put(None)
                 else:
-                    self._idle.append((threading.current_thread(), inbox))
+                    self._idle.append((thread, inbox))
             task.finish()
             del task  # an idle thread must not keep a payload in memory
         self._on_exit()
+
+    def _next_task(self, thread: threading.Thread, inbox: SimpleQueue[Task | None]) -> Task | None:
+        try:
+            return inbox.get(timeout=self._idle_for)
+        except Empty:
+            with self._lock:
+                if (thread, inbox) in self._idle:
+                    self._idle.remove((thread, inbox))
+                    self._spare += 1
+                    return None
+            return inbox.get()
 
     def close(self, timeout: float = 0) -> None:
         """Ends each thread after its work, and waits for those that are idle."""

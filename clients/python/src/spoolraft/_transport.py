@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import copy
 import json
 import math
 import os
@@ -10,7 +11,7 @@ import random
 import ssl
 import threading
 import time
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextvars import ContextVar
 from dataclasses import dataclass, field, replace
 from http import HTTPStatus
@@ -25,6 +26,7 @@ from ._leader import LEADER_HEADER, SHORTCUT_TIMEOUT, Shortcut
 from ._link import LARGE_BODY, MAX_BUFFERED, SLOWEST_LINK, BatchLimit, Upload, download
 from ._log import warn
 from ._messages import without_none
+from ._sharer import Sharer
 from ._tls import in_handshake, shared_context
 from ._untraced import UNSAMPLED, is_untraced
 
@@ -38,6 +40,7 @@ TRUST_FOR = 1.0  # how long the TLS context is used before the client checks whe
 RECONNECT_EVERY = 30.0  # how often timeouts may close all connections, whose handshakes can cause further timeouts
 FIRST_BATCH_BYTES, MAX_BATCH_BYTES = 256 << 10, 4 << 20  # of payloads, which base64 enlarges by a third
 UPLOAD_TARGET = 5.0  # how long one request of a batch should take at most
+MAX_CARRIERS = 64  # the threads that make the requests of a client's shared calls
 RECEIPT_WINDOW = 100.0  # the server keeps the receipt of a settlement for 120 seconds by its own clock
 TOO_LARGE_FOR_PROXY = (
     "A proxy refused the request as too large (413), so nothing changed. "
@@ -158,6 +161,12 @@ class Pace:
         self.attempts = 1
         self.shortcut = False  # the first attempt went to the leader, and is not part of a round
 
+    def until(self, end: float) -> Pace:
+        """Returns a schedule for one of the calls that have shared the attempts so far."""
+        own = copy.copy(self)
+        own._end = end
+        return own
+
     @property
     def waited_ms(self) -> int:
         return int(1000 * (time.monotonic() - self._start))
@@ -276,8 +285,8 @@ class Transport:
         self.proxy_limit = math.inf  # half the weight of the smallest batch that a proxy has refused
         self._api_key = api_key
         self._pool_count = max(10, len(nodes))
-        self._pool = pool or urllib3.PoolManager(self._pool_count, maxsize=0)  # 0 keeps every connection for reuse
-        is_mock = not isinstance(getattr(self._pool, "connection_pool_kw", None), dict)
+        self.pool = pool or urllib3.PoolManager(self._pool_count, maxsize=0)  # 0 keeps every connection for reuse
+        is_mock = not isinstance(getattr(self.pool, "connection_pool_kw", None), dict)
         shares_context = pool is None and not is_mock and any(node.startswith("https:") for node in self.nodes)
         self._trust_check = -math.inf if shares_context else math.inf  # when the next one is due
         self._reconnected_at = -math.inf
@@ -288,12 +297,17 @@ class Transport:
         self._node = 0 if in_order else random.randrange(len(nodes))
         self._shortcut = Shortcut(self.nodes if prefer_leader else [], self._leads)
         self._sessions = Sessions()
+        self._sharer = Sharer("send", MAX_CARRIERS)
         self._names_calls = retry_for > 0 and not is_mock
         self.met = False  # a node has responded
 
     def close(self) -> None:
+        self.sharer().close()
+        self.pool.clear()
+
+    def sharer(self) -> Sharer:
         self._check_fork()
-        self._pool.clear()
+        return self._sharer
 
     def _check_fork(self) -> None:
         """Replaces the parent's connections, which would mix up responses, and the locks that its threads held."""
@@ -302,38 +316,66 @@ class Transport:
         self._lock = threading.Lock()
         self._shortcut.after_fork()
         self._sessions = Sessions()  # the parent's calls would end those of the child
-        self._inherited.append(self._pool.pools)  # even its garbage collection would take such a lock
-        self._pool.pools = type(self._pool.pools)(self._pool_count)
+        self._sharer = Sharer("send", MAX_CARRIERS)
+        self._inherited.append(self.pool.pools)  # even its garbage collection would take such a lock
+        self.pool.pools = type(self.pool.pools)(self._pool_count)
         self._pid = os.getpid()
 
     def _leave_connections(self) -> None:
         """After a timeout, the idle connections may be dead too, and each would cost another one."""
         if time.monotonic() >= self._reconnected_at + RECONNECT_EVERY:
             self._reconnected_at = time.monotonic()
-            self._pool.clear()
+            self.pool.clear()
 
     def _check_trust(self) -> None:
         if time.monotonic() >= self._trust_check:
-            self._pool.connection_pool_kw["ssl_context"] = shared_context()
+            self.pool.connection_pool_kw["ssl_context"] = shared_context()
             self._trust_check = time.monotonic() + TRUST_FOR
 
     def call(self, request: Request[T], pace: Pace | None = None, history: History | None = None) -> T:
         """Makes a request, and retries it if that may help and cannot make it take effect twice."""
-        pace, history = pace or Pace(self), history or History()
         with self.send_call(stores=request.stores, keyed=request.idempotent) as send:
-            while True:
-                try:
-                    return self.attempt(request, pace, send)
-                except Failure as failure:
-                    error = history.record(failure, pace)
-                    allowed = may_retry(failure, idempotent=request.idempotent, send=send)
-                    if error.kind == request.final_kind or not allowed or not pace.next(failure):
-                        raise error from error.__cause__
+            return self.persist(request, pace or Pace(self), send, history=history)
 
-    def send_call(self, *, stores: bool, keyed: bool) -> contextlib.AbstractContextManager[SendCall | None]:
-        """Begins a call, unless the requests store no messages, are never retried or go to a mock."""
+    def persist(
+        self,
+        request: Request[T],
+        pace: Pace,
+        send: SendCall | None,
+        positions: Sequence[int] = (),
+        *,
+        history: History | None = None,
+        failed: Failure | None = None,
+    ) -> T:
+        """Makes the attempts of a call. If the first one was part of another request, `failed` is its failure."""
+        history = history or History()
+        while True:
+            if failed:
+                error = history.record(failed, pace)
+                allowed = may_retry(failed, idempotent=request.idempotent, send=send)
+                if error.kind == request.final_kind or not allowed or not pace.next(failed):
+                    raise error from error.__cause__
+            try:
+                return self.attempt(request, pace, send, positions)
+            except Failure as failure:
+                failed = failure
+
+    @contextlib.contextmanager
+    def send_call(self, *, stores: bool, keyed: bool) -> Iterator[SendCall | None]:
+        send = self.begin_call(keyed=keyed) if stores else None
+        try:
+            yield send
+        finally:
+            self.end_call(send)
+
+    def begin_call(self, *, keyed: bool) -> SendCall | None:
+        """Begins a call that stores messages, unless its requests are never retried or go to a mock."""
         self._check_fork()
-        return self._sessions.call(keyed=keyed) if stores and self._names_calls else contextlib.nullcontext()
+        return self._sessions.begin(keyed=keyed) if self._names_calls else None
+
+    def end_call(self, send: SendCall | None) -> None:
+        if send:
+            self._sessions.end(send)
 
     def attempt(
         self, request: Request[T], pace: Pace, send: SendCall | None = None, positions: Sequence[int] = ()
@@ -440,7 +482,7 @@ class Transport:
     def _exchange(self, node: str, request: Request[T], timeout: float, pace: Pace) -> Response:
         self._check_trust()
         query = urlencode(without_none(request.query))
-        headers = urllib3.HTTPHeaderDict(self._pool.headers)
+        headers = urllib3.HTTPHeaderDict(self.pool.headers)
         headers.update({name: str(value) for name, value in without_none(request.headers).items()})
         headers["Authorization"] = f"Bearer {self._api_key}"
         if not request.is_change and is_untraced.get():  # the node would begin a trace for a periodic read
@@ -448,7 +490,7 @@ class Transport:
 
         def send(body: bytes | Iterable[bytes] | None, connect: float, read: float) -> urllib3.BaseHTTPResponse:
             limit = max(pace.cut_off() - time.monotonic(), 0.001)
-            return self._pool.request(
+            return self.pool.request(
                 request.method,
                 node + request.path + (f"?{query}" if query else ""),
                 body=body,

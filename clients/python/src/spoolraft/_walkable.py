@@ -26,7 +26,7 @@ class Walkable:
 
         def __getattribute__(self, name: str) -> Any:
             try:
-                return super().__getattribute__(name)
+                return object.__getattribute__(self, name)
             except Exception as e:
                 if isinstance(name, ListedName):
                     raise AttributeError(f"{name} has no value: {e}") from e

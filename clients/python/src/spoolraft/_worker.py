@@ -14,7 +14,6 @@ import time
 from collections.abc import Callable
 
 from ._async_client import AsyncClient
-from ._batch import MAX_ITEMS
 from ._client import Client
 from ._errors import Error
 from ._jobs import Jobs, Options
@@ -25,8 +24,10 @@ from ._messages import Delivery, check_seconds
 from ._middleware import around_handler
 from ._runner import NO_GENERATORS
 from ._settler import GATEWAY_ERRORS, SETTLE_GRACE, is_temporary, may_be_from_gateway
+from ._sharer import MAX_ITEMS
 from ._shutdown import Shutdown
 from ._signals import Stoppable, handling_stop_signals, running
+from ._slots import Slots
 from ._threads import start_thread
 from ._transport import TICK, History, Pace
 from ._untraced import untraced
@@ -46,6 +47,8 @@ class Worker:
     acks its message, and one that raises Permanent fails it. Any other exception nacks it: the message is retried after
     a backoff while it has retries left. The exception's text is stored as the failure reason. Delivery is at least
     once, so the handler must be idempotent. All times are in seconds.
+
+    Unless `prefetch` is false, a worker with a quick handler also leases the messages that it will start in a moment.
     """
 
     def __init__(
@@ -59,6 +62,7 @@ class Worker:
         drain_timeout: float = 30,
         lease: float | None = None,
         backoff: Callable[[Delivery, BaseException], float] | None = None,
+        prefetch: bool = True,
     ) -> None:
         if not callable(handler):
             raise TypeError("the handler must be a function that takes a Delivery")
@@ -73,12 +77,12 @@ class Worker:
         check_seconds("drain_timeout", float(drain_timeout), zero=True, infinite=True)
         self._client: Client = client.sync if isinstance(client, AsyncClient) else client
         self._queue = queue
-        self._concurrency = concurrency
+        self._slots: Slots[Delivery] = Slots(operator.index(concurrency), prefetch=prefetch)
         self._options = Options(handler, float(timeout or math.inf), lease and min(lease, LONGEST_LEASE), backoff)
         self._shutdown = Shutdown(float(drain_timeout))
         self._batch = BatchLimit(1, 1, MAX_ITEMS, DOWNLOAD_TARGET)  # the first message shows what the link can carry
         self._has_received = False  # a receive has succeeded, even without a message
-        self._out_of_work = False  # the latest poll found nothing, and no message was held during it
+        self._out_of_work = False  # the latest poll found nothing, and no message was held during its second half
 
     def stop(self) -> None:
         """Begins a graceful shutdown. Any thread, handler or signal handler may call it."""
@@ -128,7 +132,7 @@ class Worker:
         if self in running:
             raise RuntimeError("the worker is already running; raise its concurrency or create another")
         around = functools.partial(around_handler, self._client._middleware, self._queue)
-        jobs = Jobs(self._client, self._options, self._shutdown, loop, self._fail, around)
+        jobs = Jobs(self._client, self._options, self._slots, self._shutdown, loop, self._fail, around)
 
         def work() -> None:
             try:
@@ -157,31 +161,25 @@ class Worker:
     @untraced()
     def _receive(self, jobs: Jobs) -> None:
         """Receives for all idle slots in one request, so that their number does not affect the cost of waiting."""
-        idle = self._concurrency
         try:
             while not self._shutdown.begun:
-                while not idle or not jobs.freed.empty():
-                    jobs.freed.get()
-                    idle += 1
-                deliveries = self._next(idle, jobs)
-                idle -= len(deliveries)
-                jobs.start(deliveries)
+                if deliveries := self._next(*self._slots.await_room(self._batch.size)):
+                    jobs.start(deliveries)
                 del deliveries  # a waiting worker must not keep payloads in memory
         except BaseException as e:
             self._fail(e)
         finally:
             jobs.receiving = False
 
-    def _next(self, idle: int, jobs: Jobs) -> list[Delivery]:
+    def _next(self, count: int, ahead: int) -> list[Delivery]:
         """Polls with one receive key until it gets messages, the key is spent or the shutdown begins."""
         client, shutdown, key, history = self._client, self._shutdown, secrets.token_hex(16), History()
-        count = min(idle, self._batch.size)
-        request = client._requests.receive(self._queue, key, count, POLL_WAIT, self._options.lease)
+        request = client._requests.receive(self._queue, key, count, POLL_WAIT, self._options.lease, ahead=ahead)
         failed: Pace | None = None
         rejections = 0
         while not shutdown.begun:
             receive, pace = Receive(client._transport, client._requests, request), self._receive_pace(failed)
-            holds_nothing = idle + jobs.freed.qsize() == self._concurrency
+            began = time.monotonic()
             try:
                 stopwatch = Stopwatch()
                 deliveries = receive.call(pace, history)
@@ -189,7 +187,7 @@ class Worker:
                 for delivery in deliveries:
                     delivery._state.age = age
                 self._has_received = True
-                self._out_of_work = holds_nothing and not deliveries
+                self._out_of_work = not deliveries and self._slots.empty_since <= began + min(age, POLL_WAIT) / 2
                 if deliveries:
                     self._batch.fit(len(deliveries), receive.took)
                     return deliveries

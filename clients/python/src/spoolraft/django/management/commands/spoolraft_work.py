@@ -32,6 +32,7 @@ class Command(BaseCommand):
         add(
             "--drain-timeout", type=float, default=30, help="The seconds that tasks get at shutdown. The default is 30."
         )
+        add("--no-prefetch", dest="prefetch", action="store_false", help="Lease a task only when it can start at once.")
         add("--max-tasks", type=int, help="Exit after running this many tasks. Each attempt counts.")
         add("--batch", action="store_true", help="Exit once no task is due.")
         add("--probes", metavar="HOST:PORT", help="Serve /healthz and /readyz at this address.")
@@ -45,6 +46,7 @@ class Command(BaseCommand):
             if unknown := set(queues) - backend.queues:
                 raise CommandError(f"The backend's QUEUES lacks {', '.join(sorted(unknown))}.")
             limits = {name: options[name] for name in ("concurrency", "timeout", "drain_timeout")}
+            limits["prefetch"] = options.get("prefetch", True)
             work = Work(backend, queues, limits, options.get("max_tasks"))
             removers = []
             if backend.supports_get_result:  # a result comes due when it is time to remove it

@@ -1,0 +1,201 @@
+"""Lets concurrent calls share requests. DESIGN.md has the rules and their reasons."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import functools
+import threading
+import time
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Sequence
+from typing import Any, TypeVar
+
+from ._threads import Pool, Task
+
+MAX_ITEMS = 1000  # that the server accepts in a batch
+MAX_REQUESTS = 2  # how many requests of a lane may be in flight before its members wait for one to end
+MAX_WAIT = 0.02  # limits that wait, so that slow requests do not hold up later calls
+MAX_RESUME = 0.005  # limits the wait for the callers of an ended request, whose next calls are likely to follow
+IDLE_FOR = 10.0  # how long a thread outlasts its last request, because a client need not be closed
+
+
+class Member:
+    """One attempt of a call. `wake` is called when its request has ended, on `loop` if it has one."""
+
+    weight = 0  # the bytes that it adds to a request
+    has_caller = False  # a thread or a task waits for it, and then calls `Sharer.resume`
+    loop: asyncio.AbstractEventLoop | None = None
+    wake: Callable[[], object]
+    group: Group | None = None
+
+
+M = TypeVar("M", bound=Member)
+Carry = Callable[[Sequence[M]], None]  # makes one request, and stores an outcome in each member
+
+
+class Group:
+    """The members of one request. They can join and withdraw until it has left."""
+
+    def __init__(self, max_weight: float) -> None:
+        self.members: list[Any] = []
+        self.room = max_weight
+        self.leaves_by = time.monotonic() + MAX_WAIT
+        self.may_leave = threading.Event()
+        self.has_left = False
+        self.waiting: set[Member] = set()  # those whose callers have not resumed
+        self.has_resumed = threading.Event()
+
+    def fits(self, member: Member) -> bool:
+        return member.weight <= self.room and len(self.members) < MAX_ITEMS
+
+
+class _Lane:
+    def __init__(self) -> None:
+        self.gathering: Group | None = None
+        self.in_flight: set[Group | Member] = set()
+        self.resuming: set[Group | Member] = set()  # those requests in flight whose response has arrived
+
+    @property
+    def has_room(self) -> bool:
+        return len(self.in_flight) < MAX_REQUESTS and not self.resuming
+
+
+class Sharer:
+    """Gathers the members of each lane into groups, and carries each group in a thread. Any thread may call it.
+
+    A lane has the calls that one request can carry. A caller's own thread carries no other call, so an interrupt or a
+    timeout of one caller cannot affect another.
+    """
+
+    def __init__(self, name: str, max_threads: int) -> None:
+        self._new_pool = functools.partial(Pool, name, max_threads, idle_for=IDLE_FOR)
+        self._pool = self._new_pool()
+        self._lock = threading.Lock()
+        self._lanes: defaultdict[str, _Lane] = defaultdict(_Lane)
+
+    def join(self, key: str, members: Iterable[M], carry: Carry[M], max_weight: float) -> None:
+        """Adds members to the next request of a lane. It blocks only if the system has no threads left."""
+        stranded = []
+        with self._lock:
+            for member in members:
+                try:
+                    self._add(key, member, carry, max_weight)
+                except RuntimeError:
+                    stranded.append(member)
+        for member in stranded:
+            self._carry_here(key, member, carry)
+            _wake([member])
+
+    def carry_or_join(self, key: str, member: M, carry: Carry[M], max_weight: float) -> bool:
+        """Makes the request in the caller's thread if it need not wait, and reports whether it did."""
+        lane = self._lanes.get(key) or _Lane()  # without the lock, a race costs only a request too many
+        goes_at_once = lane.gathering is None and lane.has_room
+        if goes_at_once:
+            self._carry_here(key, member, carry)
+        else:
+            self.join(key, [member], carry, max_weight)
+        return goes_at_once
+
+    def withdraw(self, member: Member) -> bool:
+        """Removes a member unless its request has left, and reports whether it did."""
+        self.resume(member)
+        with self._lock:
+            group = member.group
+            if group is None or group.has_left:
+                return False
+            group.members.remove(member)
+            group.room += member.weight
+            member.group = None
+            return True
+
+    def resume(self, member: Member) -> None:
+        """Notes that a caller no longer waits."""
+        if group := member.group:
+            group.waiting.discard(member)
+            if group.has_left and not group.waiting:
+                group.has_resumed.set()
+
+    def close(self) -> None:
+        """Ends each thread after its work. A later call starts new ones."""
+        with self._lock:
+            closing = self._pool
+            self._pool = self._new_pool()
+        closing.close()
+
+    def _add(self, key: str, member: M, carry: Carry[M], max_weight: float) -> None:
+        group = self._lanes[key].gathering
+        if group is None or not group.fits(member):
+            group = self._begin_group(key, carry, max_weight)
+        member.group = group
+        group.members.append(member)
+        group.room -= member.weight
+        if member.has_caller:
+            group.waiting.add(member)
+
+    def _begin_group(self, key: str, carry: Carry[M], max_weight: float) -> Group:
+        """The group gets its thread before anyone can join it, so an interrupt here strands nobody."""
+        lane, group = self._lanes[key], Group(max_weight)
+        if lane.gathering:  # it is full
+            lane.gathering.may_leave.set()
+        if lane.has_room:
+            group.may_leave.set()
+        self._pool.submit(Task(lambda: self._carry(key, group, carry)))
+        lane.gathering = group
+        return group
+
+    def _carry_here(self, key: str, member: M, carry: Carry[M]) -> None:
+        try:
+            with self._lock:
+                self._lanes[key].in_flight.add(member)
+            carry([member])
+        finally:
+            self._end(key, member)
+
+    def _carry(self, key: str, group: Group, carry: Carry[M]) -> None:
+        group.may_leave.wait(group.leaves_by - time.monotonic())
+        with self._lock:
+            group.has_left = True
+            lane = self._lanes[key]
+            lane.in_flight.add(group)
+            if lane.gathering is group:
+                lane.gathering = None
+        if group.members:
+            carry(group.members)
+        if len(group.waiting) > 1:  # otherwise the first caller to return would take a request for itself
+            lane.resuming.add(group)
+            _wake(group.members)
+            group.has_resumed.wait(MAX_RESUME)
+            self._end(key, group)
+        else:
+            self._end(key, group)
+            _wake(group.members)
+        group.members.clear()  # they refer to the group, and such a cycle would keep their payloads in memory
+
+    def _end(self, key: str, request: Group | Member) -> None:
+        with self._lock:
+            lane = self._lanes[key]
+            lane.in_flight.discard(request)
+            lane.resuming.discard(request)
+            if lane.gathering and lane.has_room:
+                lane.gathering.may_leave.set()
+            if not lane.gathering and not lane.in_flight:
+                del self._lanes[key]
+
+
+def _wake(members: Sequence[Member]) -> None:
+    """Wakes each event loop once, which costs more than a member does."""
+    by_loop = defaultdict(list)
+    for member in members:
+        by_loop[member.loop].append(member.wake)
+    for loop, wakes in by_loop.items():
+        if loop is None:
+            _call_all(wakes)
+        else:
+            with contextlib.suppress(RuntimeError):  # the loop is closed
+                loop.call_soon_threadsafe(_call_all, wakes)
+
+
+def _call_all(functions: Iterable[Callable[[], object]]) -> None:
+    for function in functions:
+        function()

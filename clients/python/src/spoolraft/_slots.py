@@ -1,0 +1,112 @@
+"""How many messages a worker may hold, and which of them starts next. DESIGN.md has the reasons for the rules."""
+
+from __future__ import annotations
+
+import math
+import threading
+import time
+from collections import deque
+from collections.abc import Sequence
+from typing import Generic, TypeVar
+
+from ._sharer import MAX_ITEMS
+
+J = TypeVar("J")
+
+HORIZON = 0.05  # a worker fetches ahead what its handlers usually finish in this time
+START_WITHIN = 0.25  # a message that has waited longer for a handler goes back to its queue
+SMOOTHING = 1 / 16  # the weight of the latest job in the usual time
+
+
+class Slots(Generic[J]):
+    """Counts a worker's jobs. Any thread may call the methods.
+
+    A job arrives by `add`. If it must wait, it leaves the buffer by `start` or `give_up`. A started job frees its
+    handler by `finish`. Every job is held until `remove`, which follows its settlement.
+    """
+
+    def __init__(self, count: int, *, prefetch: bool) -> None:
+        self.empty_since = -math.inf  # it has held no job since then
+        self._count = count
+        self._max_ahead = MAX_ITEMS if prefetch else 0
+        self._ahead = 0
+        self._usual: float | None = None  # how long a job keeps its handler
+        self.held = 0
+        self._running: set[J] = set()
+        self._buffer: deque[J] = deque()
+        self._start_by = math.inf  # applies to the whole buffer, which comes from one response
+        self._lock = threading.Lock()
+        self._has_room = threading.Condition(self._lock)
+
+    def await_room(self, limit: int) -> tuple[int, int]:
+        """Returns how many messages a receive may lease for idle handlers, and how many more ahead of them."""
+        with self._lock:
+            self._has_room.wait_for(self._may_receive)
+            at_once = min(self._count - len(self._running), self._free, limit)
+            return at_once, min(self._ahead, self._free - at_once, limit - at_once)
+
+    def add(self, jobs: Sequence[J]) -> Sequence[J]:
+        """Returns the leading jobs, which get the idle handlers. The others wait in the buffer."""
+        with self._lock:
+            started = jobs[: self._count - len(self._running)]
+            self._running.update(started)
+            self._buffer.extend(jobs[len(started) :])
+            self._start_by = time.monotonic() + START_WITHIN
+            self.held += len(jobs)
+            self.empty_since = math.inf
+            return started
+
+    def start(self) -> J | None:
+        """Gives the next job a handler, if there are both."""
+        with self._lock:
+            if not self._buffer or len(self._running) >= self._count or self._is_overdue:
+                return None
+            job = self._buffer.popleft()
+            self._running.add(job)
+            self._signal_room()
+            return job
+
+    def finish(self, job: J, took: float) -> bool:
+        """Frees the handler of a job, and reports whether it still had one."""
+        with self._lock:
+            if job not in self._running:
+                return False
+            self._running.remove(job)
+            usual = took if self._usual is None else self._usual + SMOOTHING * (took - self._usual)
+            self._usual = usual
+            self._ahead = min(self._ahead + 1, self._count * int(HORIZON / max(usual, 1e-9)), self._max_ahead)
+            self._signal_room()
+            return True
+
+    def give_up(self, *, at_once: bool) -> list[J]:
+        """Empties the buffer if its jobs have waited too long, or `at_once`, and returns them."""
+        with self._lock:
+            if not self._buffer or not (at_once or self._is_overdue):
+                return []
+            jobs = list(self._buffer)
+            self._buffer.clear()
+            self._ahead = 0
+            return jobs
+
+    def remove(self) -> None:
+        with self._lock:
+            self.held -= 1
+            if not self.held:
+                self.empty_since = time.monotonic()
+            self._signal_room()
+
+    @property
+    def _free(self) -> int:
+        """One share of `ahead` is for the buffer, and one for the acks that are on their way."""
+        return self._count + 2 * self._ahead - self.held
+
+    @property
+    def _is_overdue(self) -> bool:
+        return time.monotonic() > self._start_by
+
+    def _may_receive(self) -> bool:
+        return not self._buffer and len(self._running) < self._count and self._free > 0
+
+    def _signal_room(self) -> None:
+        if self._may_receive():
+            self._has_room.notify()

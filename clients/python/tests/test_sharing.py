@@ -1,0 +1,260 @@
+"""Concurrent sends that share requests."""
+
+from __future__ import annotations
+
+import asyncio
+import functools
+import random
+import subprocess
+import threading
+from collections.abc import Callable, Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
+from typing import Any
+
+import pytest
+import urllib3
+from conftest import Meddler, Observed, Spool, until
+
+import spoolraft
+from spoolraft import AsyncClient, OutcomeUnknown, Sent, Unavailable
+from spoolraft._instrumented import is_instrumented
+from spoolraft._runner import shared_loop
+
+both_kinds = pytest.mark.parametrize("kind", ["threads", "asyncio"])
+
+
+class Callers:
+    """Starts sends in threads or tasks. They gather until `release`."""
+
+    def __init__(self, spool: Spool, kind: str, threads: ThreadPoolExecutor, pool: urllib3.PoolManager) -> None:
+        self.client = AsyncClient(spool.nodes, "test", spool=spool.name, pool=pool)
+        self.lanes = self.client.sync._transport.sharer()._lanes
+        self._kind = kind
+        self._threads = threads
+
+    @property
+    def gathered(self) -> int:
+        groups = [lane.gathering for lane in list(self.lanes.values())]
+        return sum(len(group.members) for group in groups if group)
+
+    def send(self, payload: str, **options: Any) -> Future[Sent]:
+        if self._kind == "threads":
+            return self._threads.submit(self.client.sync.send, "q", payload, **options)
+        return asyncio.run_coroutine_threadsafe(self.client.send("q", payload, **options), shared_loop())
+
+    def join(self, payload: str, **options: Any) -> Future[Sent]:
+        before = self.gathered
+        sending = self.send(payload, **options)
+        until(lambda: self.gathered > before, pause=0.001)
+        return sending
+
+    def release(self) -> None:
+        [lane] = self.lanes.values()
+        lane.gathering.may_leave.set()
+
+
+Connect = Callable[[urllib3.PoolManager], Callers]
+
+
+@pytest.fixture
+def connect(spool: Spool, kind: str, monkeypatch: pytest.MonkeyPatch) -> Iterator[Connect]:
+    monkeypatch.setattr("spoolraft._sharer.MAX_REQUESTS", 0)
+    monkeypatch.setattr("spoolraft._sharer.MAX_WAIT", 120)
+    monkeypatch.setattr("spoolraft._shared_send.is_instrumented", lambda _: False)
+    with ThreadPoolExecutor(64) as threads:
+        yield functools.partial(Callers, spool, kind, threads)
+
+
+def stored(spool: Spool) -> dict[str, str]:
+    return {d.id: d.text for d in spool.client.receive_batch("q", 1000, wait=0, per_group=1000)}
+
+
+@both_kinds
+@pytest.mark.parametrize("steps", ["", "lose", "lose lose lose", "forget", "forget lose", "413", "413 lose"])
+def test_each_message_is_stored_once_with_its_own_id(spool: Spool, connect: Connect, steps: str) -> None:
+    pool, keys = Meddler(*steps.split()), random.Random(steps)
+    callers = connect(pool)
+    sends = {str(n): callers.join(str(n), dedup_key=keys.choice([None, None, str(n)])) for n in range(8)}
+    callers.release()
+    assert {sending.result().id: text for text, sending in sends.items()} == stored(spool)
+    assert len(pool.calls) == (len(steps.split()) + 8 if steps else 1)
+    until(lambda: not callers.lanes)
+
+
+@both_kinds
+@pytest.mark.parametrize("step", ["forget", "strip"])
+def test_only_a_member_with_a_key_outlasts_the_name(spool: Spool, connect: Connect, step: str) -> None:
+    callers = connect(Meddler("lose", step, step))
+    keyless, keyed = callers.join("keyless"), callers.join("keyed", dedup_key="key")
+    callers.release()
+    assert isinstance(keyless.exception(), OutcomeUnknown) and keyed.result().duplicate
+    assert sorted(stored(spool).values()) == ["keyed", "keyless"]
+
+
+@both_kinds
+@pytest.mark.parametrize("steps", ["", "lose"])
+def test_a_session_is_used_again_only_after_a_success(connect: Connect, steps: str) -> None:
+    pool = Meddler(*steps.split())
+    callers = connect(pool)
+    for _ in range(2):
+        sends = [callers.join("same"), callers.join("same")]
+        callers.release()
+        assert len({sending.result().id for sending in sends}) == 2
+        until(lambda: not callers.lanes)
+    first, last = (call.split("; ")[2] for call in (pool.calls[0], pool.calls[-1]))
+    assert (first == last) == (not steps)
+
+
+CHOICES = {
+    "dedup_key": ["a", "a ", "ü", "k" * 300],
+    "attributes": [{"colour": "rød"}, {"": "no name"}, {"a": "\ud800"}],
+    "group": ["g", "g", " g ", "no such group", "g" * 300],
+    "tenant": ["t", " t", "no such tenant"],
+    "traceparent": [f"00-{'1' * 32}-{'2' * 16}-01", "nonsense"],
+    "delay": [3600, 10**9],
+    "priority": [3],
+}
+
+
+@both_kinds
+@pytest.mark.parametrize("seed", range(3))
+def test_a_member_gets_the_result_of_a_lone_send(spool: Spool, connect: Connect, seed: int) -> None:
+    def summary(send: Callable[[], Sent]) -> object:
+        try:
+            sent = send()
+        except spoolraft.Error as e:
+            return type(e), e.status, e.kind
+        [item] = spool.client.find(sent.id, handles=True)["items"]
+        m = spool.client.inspect(item["handle"])
+        return sent.duplicate, m.text, m.attributes, m.group, m.tenant, m.traceparent, m.priority, m.state
+
+    chance, callers = random.Random(seed), connect(urllib3.PoolManager(maxsize=64))
+    cases = [{k: chance.choice(v) for k, v in CHOICES.items() if chance.random() < 0.2} for _ in range(30)]
+    for n, case in enumerate(cases):  # concurrent sends have no order, so they must not compete for a key
+        if "dedup_key" in case:
+            case["dedup_key"] = f" {n}{case['dedup_key']}"
+    sends = [callers.join(str(n), **case) for n, case in enumerate(cases)]
+    callers.release()
+    shared = [summary(sending.result) for sending in sends]
+    spool.client.create_queue("lone", dedupWindowSeconds=3600)
+    lone = spool.connect()
+    for n, case in enumerate(cases):
+        message = spoolraft.Message(str(n), **case)
+        request = lone._requests.send(lone._requests.to_queue("lone"), message)
+        assert shared[n] == summary(functools.partial(lone._transport.call, request)), case
+
+
+@both_kinds
+def test_a_timeout_withdraws_a_send_that_has_not_left(spool: Spool, connect: Connect) -> None:
+    callers = connect(Meddler())
+    patient = callers.join("patient")
+    assert isinstance(callers.send("hasty", timeout=0.01).exception(), Unavailable)
+    callers.release()
+    assert {patient.result().id: "patient"} == stored(spool)
+
+
+@pytest.mark.parametrize(("kind", "ending"), [("threads", "timeout"), ("asyncio", "timeout"), ("asyncio", "cancel")])
+def test_a_caller_that_gives_up_is_not_retried_and_disturbs_nobody(spool: Spool, connect: Connect, ending: str) -> None:
+    def fail_shared_request(route: str) -> None:
+        if route == "send-batch":
+            has_left.set()
+            until(hasty.done)
+            raise urllib3.exceptions.ProtocolError("lost")
+
+    has_left, callers = threading.Event(), connect(Observed(fail_shared_request))
+    patient = callers.join("patient")
+    hasty = callers.join("hasty", timeout=1 if ending == "timeout" else None)
+    callers.release()
+    if ending == "cancel":
+        has_left.wait()
+        hasty.cancel()
+    assert {patient.result().id: "patient"} == stored(spool)
+    assert hasty.cancelled() or isinstance(hasty.exception(), OutcomeUnknown if has_left.is_set() else Unavailable)
+
+
+@pytest.mark.parametrize("kind", ["asyncio"])
+def test_a_cancellation_withdraws_a_send_that_has_not_left(spool: Spool, connect: Connect) -> None:
+    callers, attributes = connect(Meddler()), {"colour": "red"}
+    cancelled, patient = callers.join("cancelled"), callers.join("patient", attributes=attributes)
+    cancelled.cancel()
+    attributes.clear()
+    until(lambda: callers.gathered == 1)
+    callers.release()
+    patient.result()
+    assert [(d.text, d.attributes) for d in spool.client.receive_batch("q", 9)] == [("patient", {"colour": "red"})]
+
+
+@pytest.mark.parametrize("kind", ["threads"])
+def test_threads_and_loops_share_a_request_that_outlasts_a_close(spool: Spool, connect: Connect) -> None:
+    pool = Meddler()
+    callers = connect(pool)
+    with ThreadPoolExecutor() as loops:
+        sends = [callers.join("thread"), *(loops.submit(asyncio.run, callers.client.send("q", "loop")) for _ in "ab")]
+        until(lambda: callers.gathered == 3)
+        callers.client.sync.close()
+        callers.release()
+        assert {sending.result().id for sending in sends} == set(stored(spool))
+    assert len(pool.calls) == 1
+
+
+def test_concurrent_tasks_need_no_threads_of_their_own(spool: Spool, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def main() -> list[Sent]:
+        return await asyncio.gather(*(client.send("q", str(n)) for n in range(1000)))
+
+    monkeypatch.setattr("spoolraft._sharer.MAX_WAIT", 120)
+    client = AsyncClient(spool.nodes, "test", spool=spool.name, pool=urllib3.PoolManager(maxsize=9))
+    before = set(threading.enumerate())
+    results = asyncio.run(main())
+    assert len(set(threading.enumerate()) - before) <= 10
+    assert {sent.id: str(n) for n, sent in enumerate(results)} == stored(spool)
+
+
+def test_the_threads_of_an_idle_client_end(spool: Spool, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("spoolraft._sharer.IDLE_FOR", 0.01)
+    monkeypatch.setattr("spoolraft._transport.MAX_CARRIERS", 1)
+    client, before = AsyncClient(spool.nodes, "test", spool=spool.name), set(threading.enumerate())
+    for _ in range(2):
+        asyncio.run(client.send("q", "order"))
+        until(lambda: set(threading.enumerate()) <= before)
+
+
+def test_an_http_layer_that_may_add_a_trace_is_recognized(monkeypatch: pytest.MonkeyPatch) -> None:
+    assert not is_instrumented(urllib3.PoolManager()) and is_instrumented(Observed(print))
+    original = urllib3.HTTPConnectionPool.urlopen
+    monkeypatch.setattr(urllib3.HTTPConnectionPool, "urlopen", functools.wraps(original)(lambda *_: None))
+    assert is_instrumented(urllib3.PoolManager())
+
+
+INTERRUPTED = """
+import os, signal, threading, time
+import spoolraft, spoolraft._sharer as sharer
+
+sharer.MAX_REQUESTS, sharer.MAX_WAIT = 0, 120
+client = spoolraft.Client()
+lanes = client._transport.sharer()._lanes
+
+def group_of(size):
+    while not (groups := [g for lane in list(lanes.values()) if (g := lane.gathering) and len(g.members) == size]):
+        time.sleep(0.01)
+    return groups[0]
+
+other = threading.Thread(target=lambda: (group_of(1), client.send("q", "other")))
+other.start()
+main = threading.get_ident()
+threading.Thread(target=lambda: (group_of(2), signal.pthread_kill(main, signal.SIGINT))).start()
+try:
+    client.send("q", "interrupted")
+except KeyboardInterrupt:
+    if os.fork() == 0:
+        sharer.MAX_WAIT = 0
+        client.send("q", "child")
+        os._exit(0)
+    os.wait()
+    group_of(1).may_leave.set()
+"""
+
+
+def test_neither_an_interrupt_nor_a_fork_affects_the_other_members(spool: Spool) -> None:
+    with spool.program(INTERRUPTED, stdout=subprocess.PIPE) as program:
+        assert program.wait(120) == 0
+    assert list(stored(spool).values()) == ["child", "other"]

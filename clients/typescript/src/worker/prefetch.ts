@@ -11,9 +11,13 @@ export class Prefetch {
   /** How long a job usually keeps its handler. */
   #usual: number | undefined;
 
-  constructor(private readonly slots: number) {}
+  constructor(
+    private readonly slots: number,
+    private enabled: boolean,
+  ) {}
 
   noteJob(took: number): void {
+    if (!this.enabled) return;
     const before = this.#usual ?? took;
     this.#usual = before + WEIGHT * (took - before);
     const finishedSoon = this.slots * Math.floor(HORIZON / this.#usual);
@@ -23,6 +27,11 @@ export class Prefetch {
   /** Starts again from nothing, because a message has waited too long. */
   reset(): void {
     this.ahead = 0;
+  }
+
+  turnOff(): void {
+    this.enabled = false;
+    this.reset();
   }
 
   /**

@@ -19,7 +19,7 @@ var (
 		"client/send.go", "client/binary.go",
 		"clients/python/src/spoolraft/_client.py", "clients/python/src/spoolraft/_messages.py", "clients/python/src/spoolraft/_requests.py",
 		"clients/typescript/src/message.ts", "clients/typescript/src/requests.ts",
-		"cmd/spoolraft/internal/cli/send.go", "cmd/spoolraft/internal/imports/batch.go",
+		"cmd/spoolraft/internal/cli/send.go", "cmd/spoolraft/internal/imports/fields.go",
 		"cmd/spoolraft/internal/offline/debugentry.go", "cmd/spoolraft/internal/offline/debugtable.go",
 		"console/files/send.js", "docs/reference/http-messages.md", "docs/reference/http-batches.md",
 	}

@@ -8,20 +8,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"regexp"
-	"slices"
-	"strconv"
-	"strings"
-	"time"
+
+	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/textfile"
-	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi"
-	"github.com/spoolraft/spoolraft/internal/duetime"
 )
 
 var errNotSent = errors.New("not sent, because the import stopped at an earlier message")
@@ -35,17 +30,17 @@ func (im *importer) importBatch(ctx context.Context, stdin io.Reader, file strin
 	early := 0 // exported messages whose copies are due before their originals
 	var lost unkept
 	err = parseBatch(text, func(item batchItem, line int) error {
-		if err := item.VisibleAt.err; err != nil && !im.dropTimes {
+		if err := item.visibleAtErr; err != nil && !im.dropTimes {
 			return fmt.Errorf("the field visibleAt %w; to ignore it, add --drop-times", err)
 		}
 		if im.dropProvenance {
 			item.Provenance = nil
 		}
 		lost.add(item)
-		e := entry{Message: item.message(), line: line, item: len(entries) + 1}
+		e := entry{Message: item.Message, line: line, item: len(entries) + 1}
 		if item.stillWaits() && !im.dropTimes {
 			if im.keepTimes || !item.hasFailed() {
-				e.DeliverAt = item.VisibleAt.Time
+				e.DeliverAt = item.visibleAt
 			} else {
 				early++
 			}
@@ -82,87 +77,6 @@ func (im *importer) importBatch(ctx context.Context, stdin io.Reader, file strin
 
 const batchExample = `{"items": [{"payload": "hello", "dedupString": "order-1"}]}`
 
-// batchItem is an item of a send-batch request, or an exported message.
-type batchItem struct {
-	ID            string            `json:"id"`        // only in exports
-	VisibleAt     itemTime          `json:"visibleAt"` // only in exports
-	Retries       any               `json:"retries"`   // only in exports
-	Reason        string            `json:"reason"`    // only in exports
-	State         any               `json:"state"`     // only in exports
-	MovedFrom     any               `json:"movedFrom"` // only in exports
-	Topic         any               `json:"topic"`     // only in exports
-	Provenance    []byte            `json:"provenance"`
-	Payload       string            `json:"payload"`
-	PayloadBase64 []byte            `json:"payloadBase64"`
-	DedupString   string            `json:"dedupString"`
-	DedupHash     string            `json:"dedupHash"`
-	DelaySeconds  int               `json:"delaySeconds"`
-	DeliverAt     itemTime          `json:"deliverAt"`
-	Priority      int               `json:"priority"`
-	Traceparent   string            `json:"traceparent"`
-	Group         string            `json:"group"`
-	Tenant        string            `json:"tenant"`
-	Attributes    map[string]string `json:"attributes"`
-}
-
-func (item batchItem) payload() []byte { return append(item.PayloadBase64, item.Payload...) }
-
-func (item batchItem) message() client.Message {
-	return client.Message{
-		Payload: item.payload(), Key: item.DedupString, KeyHash: item.DedupHash,
-		Delay: time.Duration(item.DelaySeconds) * time.Second, Group: item.Group, Tenant: item.Tenant, Attributes: item.Attributes,
-		DeliverAt: item.DeliverAt.Time, Priority: item.Priority, Provenance: item.Provenance,
-		Traceparent: fsm.ParseTraceContext(item.Traceparent).String(), // The batch format ignores a malformed traceparent.
-	}
-}
-
-// stillWaits reports whether an exported message has yet to become visible, and has no delay or time of its own.
-func (item batchItem) stillWaits() bool {
-	hasOwnTime := item.DelaySeconds > 0 || !item.DeliverAt.IsZero()
-	return item.VisibleAt.After(time.Now()) && !hasOwnTime
-}
-
-// hasFailed tells a message in a backoff from one that was sent for later. A message that was released with a
-// delay and no reason looks like the latter, and keeps its time, because run-now can undo that.
-func (item batchItem) hasFailed() bool {
-	retries, _ := strconv.ParseFloat(fmt.Sprint(item.Retries), 64) // A spreadsheet may have turned the number into text.
-	return retries > 0 || item.Reason != ""
-}
-
-// itemTime is a time in any spelling that the API accepts.
-type itemTime struct {
-	time.Time
-	err error
-}
-
-// UnmarshalJSON keeps its error for a caller that knows the field's name, and whether it matters.
-func (t *itemTime) UnmarshalJSON(value []byte) error {
-	var text string
-	if err := json.Unmarshal(value, &text); err != nil || text != "" {
-		t.Time, t.err = duetime.Parse(text)
-	}
-	return nil
-}
-
-// identity returns the bytes from which the item's deduplication key is derived if --dedup-key is given.
-// They do not depend on how the JSON is formatted.
-func (item batchItem) identity() (content []byte) {
-	parts := []string{item.ID, item.Group, string(item.payload())}
-	for _, name := range slices.Sorted(maps.Keys(item.Attributes)) {
-		parts = append(parts, name, item.Attributes[name])
-	}
-	if item.Tenant != "" { // Omit an empty tenant, because the stored keys of such items have none.
-		parts = append(parts, item.Tenant)
-	}
-	if !item.DeliverAt.IsZero() { // The space tells it from a tenant.
-		parts = append(parts, fmt.Sprint("at ", item.DeliverAt.UnixMilli()))
-	}
-	for _, part := range parts {
-		content = fmt.Appendf(content, "%d:%s", len(part), part)
-	}
-	return content
-}
-
 // listStart matches the start of a batch object or of a bare array, up to and including the opening
 // bracket.
 var listStart = regexp.MustCompile(`^\s*(\{\s*"items"\s*:\s*)?\[`)
@@ -177,23 +91,23 @@ func parseBatch(text textfile.Text, add func(item batchItem, line int) error) er
 			closing = "]}"
 		}
 	}
-	d := json.NewDecoder(bytes.NewReader(text.Data[base:]))
+	// The API's rules have their own messages for repeated names and invalid Unicode.
+	d := jsontext.NewDecoder(bytes.NewBuffer(text.Data[base:]), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
 	if closing != "" {
-		_, _ = d.Token() // Skip the opening bracket.
+		_, _ = d.ReadToken() // Skip the opening bracket.
 	}
 	offset := func() int { return base + int(d.InputOffset()) }
 	for number, line, counted := 1, 1, 0; continuesList(text.Data[offset():]); number++ {
-		var item batchItem
 		before := offset()
 		start := len(text.Data) - len(bytes.TrimLeft(text.Data[before:], ", \t\n"))
-		err := d.Decode(&item)
+		item, err := readItem(d, text.Data[base:])
 		if isSyntaxError(err) { // Decode again to locate the error.
 			if closing != "" {
 				before = 0
 			}
 			return cmp.Or(text.JSONAt(before, new(json.RawMessage)), err)
 		}
-		if err = cmp.Or(checkItem(text.Data[start:offset()], item), err); err != nil {
+		if err != nil {
 			return text.ErrorAt(start, "item %d: %s", number, err)
 		}
 		line, counted = line+bytes.Count(text.Data[counted:start], []byte("\n")), start
@@ -214,52 +128,49 @@ func parseBatch(text textfile.Text, add func(item batchItem, line int) error) er
 	return text.ErrorAt(end, "the items end here, but the input is truncated or has more text; expected %s", batchExample)
 }
 
+// readItem reads and validates the next item. The decoder's input is data.
+func readItem(d *jsontext.Decoder, data []byte) (batchItem, error) {
+	if d.PeekKind() != '{' {
+		value, err := readValue(d, data)
+		return batchItem{}, cmp.Or(err, httpapi.CheckSendItem(value))
+	}
+	_, _ = d.ReadToken() // Skip the opening brace.
+	fields := make([]field, 0, usualFields)
+	for d.PeekKind() != '}' {
+		name, err := readValue(d, data)
+		if err != nil {
+			return batchItem{}, err
+		}
+		value, err := readValue(d, data)
+		if err != nil {
+			return batchItem{}, err
+		}
+		fields = append(fields, field{unquote(name), name, value})
+	}
+	if _, err := d.ReadToken(); err != nil {
+		return batchItem{}, err
+	}
+	return itemOf(fields)
+}
+
+// usualFields is enough for most exported messages.
+const usualFields = 16
+
+// readValue returns the next value as a part of data, because the decoder's own result is valid only until its next call.
+func readValue(d *jsontext.Decoder, data []byte) (jsontext.Value, error) {
+	value, err := d.ReadValue()
+	end := int(d.InputOffset())
+	return data[end-len(value) : end], err
+}
+
+func isSyntaxError(err error) bool {
+	return errors.Is(err, io.EOF) || errors.As(err, new(*jsontext.SyntacticError))
+}
+
 const jsonSpace = " \t\r\n"
 
-// continuesList reports whether another item follows. The result of [json.Decoder.More] for a truncated text depends on
-// the version of Go.
+// continuesList reports whether another item follows.
 func continuesList(rest []byte) bool {
 	rest = bytes.TrimLeft(rest, jsonSpace)
 	return len(rest) > 0 && rest[0] != ']' && rest[0] != '}'
 }
-
-func isSyntaxError(err error) bool {
-	isTruncated := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
-	return isTruncated || errors.As(err, new(*json.SyntaxError))
-}
-
-// deliveryFields describe an exported message's state in its old queue. An import ignores them.
-var deliveryFields = []string{
-	"id", "state", "retries", "createdAt", "visibleAt", "expiresAt", "lease", "leaseExpiresAt", "reason", "movedFrom", "topic", "publishId",
-	"stableId", "firstId", "firstCreatedAt",
-}
-
-// checkItem validates an item by the API's rules, with two exceptions. An exported message may have the
-// fields in deliveryFields. A deduplication key may be any text, because [HashKey] hashes a key that the
-// API would reject.
-func checkItem(raw []byte, item batchItem) error {
-	if err := httpapi.CheckSendItem(raw); err == nil || raw[0] != '{' {
-		return err
-	}
-	var kept [][]byte
-	d := json.NewDecoder(bytes.NewReader(raw))
-	for _, _ = d.Token(); d.More(); { // raw is valid JSON, so decoding cannot fail
-		var value json.RawMessage
-		name, _ := d.Token()
-		_ = d.Decode(&value)
-		switch {
-		case exportedID.MatchString(item.ID) && slices.Contains(deliveryFields, name.(string)):
-			continue
-		case name == "attributesOmitted":
-			return errors.New("the export lacks this message's attributes; export the queue with recv --json --count 1000 --per-group 1000, or remove attributesOmitted to import it without them")
-		case name == "dedupString" && strings.TrimSpace(item.DedupString) != "" && httpapi.CheckSendItem(fmt.Appendf(nil, `{"payload":%s}`, value)) == nil:
-			value = []byte(`"valid"`)
-		}
-		quoted, _ := json.Marshal(name)
-		kept = append(kept, fmt.Appendf(nil, "%s:%s", quoted, value))
-	}
-	return httpapi.CheckSendItem(fmt.Appendf(nil, "{%s}", bytes.Join(kept, []byte(","))))
-}
-
-// exportedID matches the message id by which an item is known to come from export, recv or peek.
-var exportedID = regexp.MustCompile(`^\d+-\d+$`)

@@ -14,10 +14,10 @@ import (
 type unkept struct{ failures, topics int }
 
 func (u *unkept) add(item batchItem) {
-	if item.State == "failed" || item.Reason != "" || item.MovedFrom != nil {
+	if item.isFailed || item.hasReason || item.wasMoved {
 		u.failures++
 	}
-	if item.Topic != nil && item.Provenance == nil {
+	if item.hasTopic && item.Provenance == nil {
 		u.topics++
 	}
 }

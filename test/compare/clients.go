@@ -108,6 +108,6 @@ func (r *report) clientTable(w io.Writer) {
 		fmt.Fprintf(&lines, "| %s | %d |\n", strings.Join(cells, " | "), len(r.rounds[ours]))
 	}
 	if lines.Len() > 0 {
-		fmt.Fprintf(w, "### Clients\n\n| %s |\n%s|\n%s\n", strings.Join(headings, " | "), strings.Repeat("|---", len(headings)), &lines)
+		_, _ = fmt.Fprintf(w, "### Clients\n\n| %s |\n%s|\n%s\n", strings.Join(headings, " | "), strings.Repeat("|---", len(headings)), &lines)
 	}
 }

@@ -27,8 +27,8 @@ func TestInterruptedPipeSendsNoPartialLine(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer r.Close()
-	defer w.Close()
+	defer func() { _ = r.Close() }()
+	defer func() { _ = w.Close() }()
 	for signalAfter, want := range map[time.Duration]string{time.Millisecond: "whole,", time.Hour: "whole,half,"} {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), signalAfter)

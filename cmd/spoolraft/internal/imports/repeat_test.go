@@ -41,7 +41,7 @@ func TestATimeoutIsRepeatedOnlyIfThatIsSafe(t *testing.T) {
 					}
 					switch {
 					case isLookup && tt.window > 0:
-						fmt.Fprintf(w, `{"settings":{"dedupWindowSeconds":%d}}`, tt.window)
+						_, _ = fmt.Fprintf(w, `{"settings":{"dedupWindowSeconds":%d}}`, tt.window)
 					case isBatch && batches.Load() == 1:
 						<-r.Context().Done()
 					default:

@@ -96,15 +96,15 @@ func (p *importReport) showProgress() {
 		return
 	}
 	if p.total < p.sent {
-		fmt.Fprintf(p.stderr, "%d sent ", p.sent)
+		_, _ = fmt.Fprintf(p.stderr, "%d sent ", p.sent)
 		return
 	}
-	fmt.Fprintf(p.stderr, "%d of %d sent (%d%%) ", p.sent, p.total, 100*p.sent/p.total)
+	_, _ = fmt.Fprintf(p.stderr, "%d of %d sent (%d%%) ", p.sent, p.total, 100*p.sent/p.total)
 }
 
 func (p *importReport) clearProgress() {
 	if p.progressShown {
-		fmt.Fprint(p.stderr, term.EraseLine)
+		_, _ = fmt.Fprint(p.stderr, term.EraseLine)
 	}
 	p.progressShown = false
 }

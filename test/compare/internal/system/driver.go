@@ -56,7 +56,7 @@ func (s *Site) StartDriver(command []string) (*Driver, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer output.Close()
+	defer func() { _ = output.Close() }()
 	ctx, kill := context.WithCancel(s.running)
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
 	cmd.Stdout, cmd.Stderr = output, os.Stderr

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import http.client
 from types import FunctionType
 
 import urllib3
@@ -18,7 +19,7 @@ def is_instrumented(pool: urllib3.PoolManager) -> bool:
         urllib3.HTTPConnectionPool.urlopen,
         HTTPConnection.request,
         HTTPConnection.putrequest,
-        super(HTTPConnection, HTTPConnection).putrequest,
+        http.client.HTTPConnection.putrequest,
     )
     return not all(map(_is_original, methods))
 

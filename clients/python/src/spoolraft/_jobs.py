@@ -31,6 +31,7 @@ CANCEL_GRACE = 2.0  # how long a cancelled handler gets to return before it is a
 BACKOFF_TIMEOUT = 5.0  # how long the backoff function gets to return
 QUICK = 0.005  # after a slower handler, an idle slot would cost more than the request that waiting saves
 LINGER = 0.001  # how long a settlement waits for the next handler of its batch to return
+GATHER = 0.005  # how long results accumulate while the handlers have more to do, which saves requests
 FULL_PAUSE = 0.2  # how long a message whose successor found no room keeps its slot, which slows futile calls
 FULL_DELAY = 2  # how long it then waits in its queue
 LONGEST_BACKOFF = 300
@@ -81,6 +82,8 @@ class Jobs:
             self._renewer.add(delivery)
         for delivery in deliveries:
             self._await_confirmation(delivery)
+        if any(delivery.tenant for delivery in deliveries):  # the cluster takes each of its leases for a running job
+            self._slots.stop_prefetching()
         self._newest = set(deliveries)
         for delivery in self._slots.add(deliveries):
             self._start_handler(delivery)
@@ -130,6 +133,8 @@ class Jobs:
             start_thread("receive", receive)
             next_tick = 0.0
             while self.receiving or self._slots.held:
+                if self._slots.has_buffered:
+                    time.sleep(GATHER)
                 patience = LINGER if self._lingers() else TICK
                 try:
                     self._resume(*self._woken.get(timeout=patience))

@@ -118,7 +118,7 @@ class Call(Task):
         return self.done and self._error is None
 
     def run_on_loop(self, function: Callable[[], object]) -> None:
-        loop = self._runner.loop or shared_loop()
+        loop = self._runner.loop
         call_soon = loop.call_soon if asyncio._get_running_loop() is loop else loop.call_soon_threadsafe
         call_soon(lambda: loop.create_task(self._await(function)), context=self._context)
 
@@ -155,9 +155,14 @@ class Runner:
     """Runs one worker's plain functions in threads, and its coroutines on an event loop."""
 
     def __init__(self, loop: asyncio.AbstractEventLoop | None) -> None:
-        self.loop = loop
+        self._loop = loop
         self.caches = _django.Caches()
         self._threads = Pool("handler", on_exit=_django.close_connections)
+
+    @property
+    def loop(self) -> asyncio.AbstractEventLoop:
+        self._loop = self._loop or shared_loop()
+        return self._loop
 
     def start(
         self,

@@ -88,12 +88,21 @@ class Slots(Generic[J]):
             self._ahead = 0
             return jobs
 
+    def stop_prefetching(self) -> None:
+        with self._lock:
+            self._max_ahead = 0
+            self._ahead = 0
+
     def remove(self) -> None:
         with self._lock:
             self.held -= 1
             if not self.held:
                 self.empty_since = time.monotonic()
             self._signal_room()
+
+    @property
+    def has_buffered(self) -> bool:
+        return bool(self._buffer)
 
     @property
     def _free(self) -> int:

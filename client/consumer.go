@@ -159,6 +159,7 @@ func (c *Consumer) Run(ctx context.Context) error {
 			}
 			return err
 		}
+		r.slots.hold(wanted, len(deliveries))
 		r.start(r.keepAll(deliveries))
 	}
 }
@@ -166,7 +167,6 @@ func (c *Consumer) Run(ctx context.Context) error {
 // start gives each message to a handler, in order, and releases those for which none becomes idle in time. The next
 // receive waits for that, so the handlers that it counts as idle stay idle until its messages arrive.
 func (r *consumerRun) start(leases []*keptLease) {
-	r.slots.hold(len(leases))
 	patience, cancel := context.WithTimeout(r.receiving, startWithin)
 	defer cancel()
 	for len(leases) > 0 && r.slots.awaitHandler(patience) {

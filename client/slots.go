@@ -16,8 +16,8 @@ const (
 
 // slots decides how many messages a consumer receives, and when each may start. Only one goroutine may wait on it.
 //
-// A message is held from its arrival until it is settled, and keeps a handler from its start until [slots.finish]. With
-// nothing ahead, a consumer holds at most one message for each handler.
+// A message is held from its arrival until it is settled, and keeps a handler from its start until [slots.finish]. As long
+// as the cluster gives nothing ahead, a consumer holds at most one message for each handler.
 type slots struct {
 	handlers int
 	prefetch bool
@@ -27,8 +27,10 @@ type slots struct {
 	mu    sync.Mutex
 	idle  int
 	held  int
-	ahead int           // how many messages may wait for a handler
-	usual time.Duration // a moving average of how long a message keeps its handler
+	ahead int // how many messages may wait for a handler
+	// surplus is how many messages the latest response had ahead. As many may await their acks during the next receive.
+	surplus int
+	usual   time.Duration // a moving average of how long a message keeps its handler
 }
 
 func newSlots(handlers int, prefetch bool) *slots {
@@ -58,10 +60,9 @@ func (s *slots) awaitDemand(ctx context.Context) demand {
 func (s *slots) demand() demand {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	// The acks of one batch may be in flight while the next batch arrives.
-	room := min(s.handlers+2*s.ahead-s.held, s.batch.get())
-	count := min(s.idle, room)
-	return demand{count: count, ahead: min(s.ahead, room-count)}
+	limit := s.batch.get()
+	count := min(s.idle, s.handlers+s.surplus-s.held, limit)
+	return demand{count: count, ahead: min(s.ahead, limit-count)}
 }
 
 func (s *slots) awaitChange(ctx context.Context) {
@@ -78,11 +79,12 @@ func (s *slots) signal() {
 	}
 }
 
-// hold counts messages that have arrived.
-func (s *slots) hold(messages int) {
+// hold counts the messages that a receive has brought.
+func (s *slots) hold(wanted demand, messages int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.held += messages
+	s.surplus = max(messages-wanted.count, 0)
 }
 
 // holdsAny reports whether a message is not settled yet.
@@ -134,6 +136,7 @@ func (s *slots) stopPrefetching() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.ahead = 0
+	s.surplus = 0
 }
 
 // settled records that the consumer has ended a message's lease.

@@ -12,8 +12,9 @@ func TestAConsumerHoldsOnlyWhatItsHandlersFinishSoon(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		handlers, prefetch := 1+random.IntN(20), random.IntN(4) > 0
 		jobTime := time.Microsecond << random.IntN(20)
+		clusterGivesAhead := random.IntN(4) > 0
 		allowed := 0
-		if prefetch {
+		if prefetch && clusterGivesAhead {
 			allowed = min(handlers*int(prefetchFor/jobTime), maxBatchItems)
 		}
 		s := newSlots(handlers, prefetch)
@@ -29,8 +30,11 @@ func TestAConsumerHoldsOnlyWhatItsHandlersFinishSoon(t *testing.T) {
 				if d.count > handlers-running || d.count+d.ahead > maxBatchItems {
 					t.Fatalf("seed %d: with %d of %d handlers busy, the demand is %+v", seed, running, handlers, d)
 				}
-				waiting = d.count + d.ahead
-				s.hold(waiting)
+				waiting = d.count
+				if clusterGivesAhead {
+					waiting += d.ahead
+				}
+				s.hold(d, waiting)
 			case step == 1 && running > 0:
 				s.finish(jobTime)
 				running--

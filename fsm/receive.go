@@ -125,11 +125,14 @@ type choice struct {
 // Each message takes three steps. A rule about order belongs in [queue.chooseNext], one about which messages may
 // share a response in [queue.isolate], and one about what a delivery records in [queue.leaseChoice].
 func (q *queue) deliver(all []Delivery, c *Command, r *response) []Delivery {
+	slots := cmp.Or(int(c.Slots), r.count)
+	if !q.allowsAhead() {
+		r.count = min(r.count, slots)
+	}
 	if !q.open(r, c) {
 		return all
 	}
 	var next choice
-	slots := cmp.Or(int(c.Slots), r.count)
 	for bytesLeft := int64(c.MaxBytes); len(all) < r.count; {
 		nextMicros, waitMicros := q.allowance(r.nowMs)
 		if waitMicros > 0 {
@@ -162,11 +165,15 @@ func (q *queue) deliver(all []Delivery, c *Command, r *response) []Delivery {
 	return all
 }
 
+// allowsAhead reports whether q may lease messages that cannot start yet. The tenant scheduler takes each lease for a
+// running job, and messages that have waited could start together, faster than a rate limit allows.
+func (q *queue) allowsAhead() bool { return !q.takesTurns() && q.settings.RecvRateLimit.Burst == 0 }
+
 // mayWaitUnstarted reports whether x may be fetched ahead. If its consumer crashes, x must come back, and keep all but
-// one of its attempts. A rate limit allows none, because messages that waited could start together.
+// one of its attempts.
 func (q *queue) mayWaitUnstarted(x *message, r *response) bool {
 	comesBack := r.untilMs != 0 && (q.settings.UnlimitedRetries || q.settings.MaxRetries > 0)
-	return comesBack && x.retries == 0 && q.settings.RecvRateLimit.Burst == 0
+	return comesBack && x.retries == 0
 }
 
 // open applies the overdue expiries that could change the order of delivery, and completes the terms of r. It

@@ -40,13 +40,27 @@ func TestACrashFailsNoMessageThatWasFetchedAhead(t *testing.T) {
 	}
 }
 
-func TestARateLimitAllowsNothingAhead(t *testing.T) {
-	r := newDeliveryRig(t, func(s *fsm.Settings) { s.RecvRateLimit = fsm.RateLimit{IntervalMicros: 1_000, Burst: 10} })
-	r.ok(fsm.AdoptRules(fsm.FetchingAhead, false))
-	for range 5 {
-		r.ok(fsm.Command{Op: fsm.OpSend, Queue: "q"})
-	}
-	if got := r.do(fsm.Command{Op: fsm.OpReceiveMany, Queue: "q", Count: 5, MaxBytes: 1_000, Slots: 2}); len(got.Deliveries) != 2 {
-		t.Errorf("two slots got %d messages", len(got.Deliveries))
+func TestAQueueThatCountsLeasesGivesNothingAhead(t *testing.T) {
+	for name, tt := range map[string]struct {
+		rate        fsm.RateLimit
+		concurrency uint32
+		tenant      string
+		want        int
+	}{
+		"plain":       {want: 5},
+		"rate":        {rate: fsm.RateLimit{IntervalMicros: 1_000, Burst: 10}, want: 2},
+		"concurrency": {concurrency: 10, want: 2},
+		"tenant":      {tenant: "acme", want: 2},
+	} {
+		r := newRig(t)
+		r.ok(fsm.AdoptRules(fsm.FetchingAhead, false))
+		r.create("q", func(s *fsm.Settings) { s.RecvRateLimit, s.TenantConcurrency = tt.rate, tt.concurrency })
+		for range 5 {
+			r.ok(withTenant(fsm.Command{Op: fsm.OpSend, Queue: "q"}, tt.tenant))
+		}
+		got := r.do(fsm.Command{Op: fsm.OpReceiveMany, Queue: "q", Count: 5, MaxBytes: 1_000, Slots: 2})
+		if len(got.Deliveries) != tt.want {
+			t.Errorf("%s: two slots got %d messages, want %d", name, len(got.Deliveries), tt.want)
+		}
 	}
 }

@@ -37,6 +37,9 @@ func (m *Model) receive(c *fsm.Command) fsm.Result {
 	if c.Op == fsm.OpReceive {
 		out.room = 1
 	}
+	if c.Slots > 0 && q.countsLeases() {
+		out.room = min(out.room, int(c.Slots))
+	}
 	seen := m.seenAtReceive(q, c, out.room)
 	out.wary = m.wary(c, seen)
 	g, bytes := grant{key: c.ReceiveKey, atMs: m.nowMs}, 0
@@ -46,7 +49,7 @@ func (m *Model) receive(c *fsm.Command) fsm.Result {
 		if len(granted) > companions || len(granted) > 0 && bytes > int(c.MaxBytes) {
 			break
 		}
-		if c.Slots > 0 && len(granted) >= int(c.Slots) && !q.allowsAhead(c, msg) {
+		if c.Slots > 0 && len(granted) >= int(c.Slots) && !q.survivesCrash(c, msg) {
 			break
 		}
 		out.room = min(out.room-1, companions-len(granted))
@@ -91,8 +94,9 @@ func (m *Model) receive(c *fsm.Command) fsm.Result {
 	return r
 }
 
-func (q *queue) allowsAhead(c *fsm.Command, msg *message) bool {
-	return q.settings.RecvRateLimit == fsm.RateLimit{} && q.survivesCrash(c, msg)
+// countsLeases reports whether a rule of the queue takes each lease for a job that has started.
+func (q *queue) countsLeases() bool {
+	return q.settings.RecvRateLimit != fsm.RateLimit{} || q.settings.TenantConcurrency > 0 || len(q.tenantNames()) > 0
 }
 
 // survivesCrash reports whether a message would lose only its first attempt if its lease from c were never settled.

@@ -21,7 +21,4 @@
 //   - "busy" postpones its message for an hour, with the reason "the service is busy". Nor can the command line do that.
 //   - "forward" sends one message without a key to the queue "next", with a timeout of two minutes.
 //   - "import" sends the messages of the file "batch.json" to that queue.
-//
-// The benchmark needs a handler that does nothing. The flag --empty selects one in the Go, Python and
-// TypeScript workers, and --empty-async selects a coroutine in Python.
 package workers

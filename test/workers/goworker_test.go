@@ -34,7 +34,6 @@ func runGoWorker(args []string) error {
 	f := flag.NewFlagSet(asGoWorker, flag.ExitOnError)
 	spool, concurrency := f.String("spool", "", ""), f.Int("concurrency", 0, "")
 	timeout, drain, lease := f.Int("timeout", 0, ""), f.Int("drain-timeout", 0, ""), f.Int("lease", 0, "")
-	empty := f.Bool("empty", false, "")
 	_ = f.Parse(args) // Parse exits on an error.
 	config := client.Config{Nodes: strings.Split(os.Getenv("SPOOLER_API"), ","), Key: os.Getenv("SPOOLER_KEY"), Spool: *spool, InOrder: true}
 	c, err := client.New(config)
@@ -53,9 +52,6 @@ func runGoWorker(args []string) error {
 		Handle:  func(ctx context.Context, d *client.Delivery) error { return handle(ctx, patient, d) },
 		Timeout: seconds(*timeout), DrainFor: seconds(*drain), LeaseFor: seconds(*lease),
 		OnError: func(err error) { log.Print(strings.SplitN(err.Error(), "\n", 2)[0]) },
-	}
-	if *empty {
-		consumer.Handle = func(context.Context, *client.Delivery) error { return nil }
 	}
 	return consumer.Run(ctx)
 }

@@ -47,13 +47,11 @@ async function handle(delivery) {
 
 const flags = ["spool", "concurrency", "timeout", "drain-timeout", "lease"];
 const options = Object.fromEntries(flags.map((flag) => [flag, { type: "string" }]));
-options.empty = { type: "boolean" };
 const { values, positionals } = parseArgs({ options, allowPositionals: true });
 const ms = (flag) => values[flag] && 1000 * values[flag];
 const patient = new Client({ spool: values.spool, timeoutMs: 120_000 });
-const handler = values.empty ? async () => {} : handle;
 await runWorkers(
-  new Worker(new Client({ spool: values.spool, inOrder: true }), positionals[0], handler, {
+  new Worker(new Client({ spool: values.spool, inOrder: true }), positionals[0], handle, {
     concurrency: Number(values.concurrency ?? 1),
     timeoutMs: ms("timeout"),
     drainTimeoutMs: ms("drain-timeout"),

@@ -41,14 +41,6 @@ def handle(delivery: spoolraft.Delivery) -> None:
     os.write(1, b"done %s\n" % delivery.payload)
 
 
-def do_nothing(_: spoolraft.Delivery) -> None:
-    pass
-
-
-async def do_nothing_async(_: spoolraft.Delivery) -> None:
-    pass
-
-
 parser = argparse.ArgumentParser()
 parser.add_argument("queue")
 parser.add_argument("--spool")
@@ -56,10 +48,7 @@ parser.add_argument("--concurrency", type=int, default=1)
 parser.add_argument("--timeout", type=int)
 parser.add_argument("--drain-timeout", type=int, default=30)
 parser.add_argument("--lease", type=int)
-parser.add_argument("--empty", dest="handler", action="store_const", const=do_nothing)
-parser.add_argument("--empty-async", dest="handler", action="store_const", const=do_nothing_async)
-parser.set_defaults(handler=handle)
 options = vars(parser.parse_args())
 patient = spoolraft.Client(spool=options["spool"], timeout=120)
 client = spoolraft.Client(spool=options.pop("spool"), in_order=True)
-spoolraft.Worker(client, **options).run()
+spoolraft.Worker(client, handler=handle, **options).run()

@@ -78,13 +78,6 @@ describe("prefetching", { concurrency: true }, () => {
     assert.equal(spool.seen.mostAhead, 0);
   });
 
-  test("ends with the first message of a tenant", async (t) => {
-    const spool = await backlog(t, 0);
-    await spool.client.sendBatch("q", Array(20).fill({ payload: "a", tenant: "a" }));
-    await drain(spool, () => {}, { concurrency: 2 });
-    assert.equal(spool.seen.mostAhead, 0);
-  });
-
   test("releases what waits behind a slow job, without using a retry", async (t) => {
     const spool = await backlog(t, 300, "slow");
     const retries = [];

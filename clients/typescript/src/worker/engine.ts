@@ -108,7 +108,7 @@ export class Engine {
     this.#requests = new Requests(plan.config.spool);
     this.#renewer = new Renewer(this.#transport, this.#requests, plan.leaseMs);
     this.#settler = new Settler(this.#transport, this.#requests);
-    this.#prefetch = new Prefetch(plan.concurrency, plan.prefetch);
+    this.#prefetch = new Prefetch(plan.concurrency);
   }
 
   async run(): Promise<void> {
@@ -250,8 +250,7 @@ export class Engine {
   /** The first `count` messages are for handlers that are idle. */
   #offer({ items, took, queueBackoff }: Grant, leases: Lease[], count: number): void {
     this.#batch.fit(items.length, took);
-    // The cluster keeps the last slot from a tenant whose jobs hang, for which it takes each lease for a running job.
-    if (items.some((item) => item.tenant)) this.#prefetch.turnOff();
+    this.#prefetch.noteResponse(items.length, count);
     this.#occupying += items.length;
     const board = newBoard(items.length);
     const offer = { ...board, at: now(), queueBackoff };
@@ -377,7 +376,7 @@ export class Engine {
   #freeSlot(job: Job, at: number): void {
     this.#occupying--;
     const took = Math.max(at - job.offer.takenAt[job.index], 0);
-    if (hasStarted(job)) this.#prefetch.noteJob(took);
+    if (this.plan.prefetch && hasStarted(job)) this.#prefetch.noteJob(took);
     this.#changed();
   }
 

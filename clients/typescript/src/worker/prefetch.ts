@@ -7,31 +7,33 @@ const WEIGHT = 1 / 16;
 
 /** Decides how many messages a worker may lease beyond its idle handlers. */
 export class Prefetch {
-  ahead = 0;
+  #ahead = 0;
+  /**
+   * How many messages the latest response had ahead. As many may await their acks during the next receive. Where the
+   * cluster gives none, each lease thus takes a slot, on which the shares of tenants rely.
+   */
+  #surplus = 0;
   /** How long a job usually keeps its handler. */
   #usual: number | undefined;
 
-  constructor(
-    private readonly slots: number,
-    private enabled: boolean,
-  ) {}
+  constructor(private readonly slots: number) {}
 
   noteJob(took: number): void {
-    if (!this.enabled) return;
     const before = this.#usual ?? took;
     this.#usual = before + WEIGHT * (took - before);
     const finishedSoon = this.slots * Math.floor(HORIZON / this.#usual);
-    this.ahead = Math.min(this.ahead + 1, finishedSoon, MAX_ITEMS);
+    this.#ahead = Math.min(this.#ahead + 1, finishedSoon, MAX_ITEMS);
+  }
+
+  /** Records how many messages a receive has brought, and for how many idle handlers it had asked. */
+  noteResponse(messages: number, count: number): void {
+    this.#surplus = Math.max(messages - count, 0);
   }
 
   /** Starts again from nothing, because a message has waited too long. */
   reset(): void {
-    this.ahead = 0;
-  }
-
-  turnOff(): void {
-    this.enabled = false;
-    this.reset();
+    this.#ahead = 0;
+    this.#surplus = 0;
   }
 
   /**
@@ -39,8 +41,7 @@ export class Prefetch {
    * messages that are leased and not yet settled.
    */
   demand(idle: number, held: number, limit: number): { count: number; ahead: number } {
-    const free = Math.min(this.slots + 2 * this.ahead - held, limit);
-    const count = Math.min(idle, free);
-    return { count, ahead: Math.min(this.ahead, free - count) };
+    const count = Math.min(idle, this.slots + this.#surplus - held, limit);
+    return { count, ahead: Math.min(this.#ahead, limit - count) };
   }
 }

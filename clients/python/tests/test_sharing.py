@@ -60,7 +60,7 @@ Connect = Callable[[urllib3.PoolManager], Callers]
 def connect(spool: Spool, kind: str, monkeypatch: pytest.MonkeyPatch) -> Iterator[Connect]:
     monkeypatch.setattr("spoolraft._sharer.MAX_REQUESTS", 0)
     monkeypatch.setattr("spoolraft._sharer.MAX_WAIT", 120)
-    monkeypatch.setattr("spoolraft._shared_send.is_instrumented", lambda _: False)
+    monkeypatch.setattr("spoolraft._instrumented._is_original", lambda _: True)
     with ThreadPoolExecutor(64) as threads:
         yield functools.partial(Callers, spool, kind, threads)
 

@@ -15,9 +15,10 @@ from typing import Any, Concatenate, ParamSpec, TypeVar
 
 from ._client import Client, _end
 from ._errors import Error, Unavailable
+from ._instrumented import is_instrumented
 from ._log import warn
 from ._messages import Delivery, Message, Payload, Sent, Settlement
-from ._shared_send import SharedSend, can_share
+from ._shared_send import SharedSend, fits_shared_request
 from ._threads import start_thread
 from ._transport import caller_gone
 
@@ -105,7 +106,8 @@ class AsyncClient:
     async def _send(self, queue: str, payload: Payload, *, timeout: float | None = None, **fields: Any) -> Sent:
         client = self.sync
         to, message = client._requests.to_queue(queue), Message(payload, **fields)
-        if client._middleware or not can_share(client._transport, to, message):  # middleware may block
+        can_share = fits_shared_request(to, message) and not is_instrumented(client._transport.pool)
+        if client._middleware or not can_share:  # middleware may block
             return await self._send_in_thread(to, message, timeout=timeout)
         end = _end(timeout)
         send = SharedSend(client._transport, client._requests, to, message, end)

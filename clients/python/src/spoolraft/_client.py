@@ -30,7 +30,7 @@ from ._messages import (
 )
 from ._middleware import Middleware, Sending, check_middleware, send_through
 from ._requests import MAX_PAGE, Destination, Page, Requests, fits_headers, flag, size_of
-from ._shared_send import SharedSend, can_share
+from ._shared_send import fits_shared_request, send_or_share
 from ._transport import TICK, History, Pace, Request, Transport
 
 T = TypeVar("T")
@@ -415,9 +415,8 @@ class Client:
         return send_through(self._middleware, sending, lambda final: [send(final[0])])[0]
 
     def _send_one(self, to: Destination, message: Message, timeout: float | None) -> Sent:
-        if can_share(self._transport, to, message):
-            send = SharedSend(self._transport, self._requests, to, message, _end(timeout))
-            return send.attempt() or send.retry()
+        if fits_shared_request(to, message):
+            return send_or_share(self._transport, self._requests, to, message, _end(timeout))
         if fits_headers(message):
             return self._call(self._requests.send(to, message), _end(timeout))
         [result] = self._send_batch(to, [message], _end(timeout))

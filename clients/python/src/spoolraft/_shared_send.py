@@ -25,10 +25,24 @@ MAX_SHARED_REQUEST = 256 << 10
 NOT_SENT = "The call ran out of time before its request was sent."
 
 
-def can_share(transport: Transport, to: Destination, message: Message) -> bool:
-    """A batch does not report the copies of a publish, and its request has the context of no caller."""
-    is_small = size_of(message) <= MAX_SHARED_MESSAGE and fits_headers(message)
-    return to.operation == "send" and is_small and not is_instrumented(transport.pool)
+def fits_shared_request(to: Destination, message: Message) -> bool:
+    """A batch does not report the copies of a publish."""
+    return to.operation == "send" and size_of(message) <= MAX_SHARED_MESSAGE and fits_headers(message)
+
+
+def send_or_share(transport: Transport, requests: Requests, to: Destination, message: Message, end: float) -> Sent:
+    """Sends a message that fits a shared request. It goes at once in the caller's thread, unless its queue is busy."""
+    sharer = transport.sharer()
+    if sharer.is_busy(to.path) and not is_instrumented(transport.pool):
+        send = SharedSend(transport, requests, to, message, end)
+        return send.attempt() or send.retry()
+    request, pace = requests.send(to, message), Pace(transport, end=end)
+    with transport.send_call(stores=True, keyed=request.idempotent) as call:
+        try:
+            return sharer.alone(to.path, lambda: transport.attempt(request, pace, call))
+        except Failure as failure:
+            failed = failure
+        return transport.persist(request, pace, call, failed=failed)
 
 
 class _Failed(NamedTuple):
@@ -70,8 +84,8 @@ class SharedSend(Member):
         ended.acquire()
         self.wake = ended.release
         try:
-            if not self._sharer.carry_or_join(self._to.path, self, _carry, self._max_weight):
-                ended.acquire(timeout=min(self._time_left, threading.TIMEOUT_MAX))
+            self._sharer.join(self._to.path, [self], _carry, self._max_weight)
+            ended.acquire(timeout=min(self._time_left, threading.TIMEOUT_MAX))
         except BaseException:
             self._sharer.withdraw(self)
             raise
@@ -175,6 +189,6 @@ def _attempt(sends: Sequence[SharedSend], pace: Pace, call: SendCall | None) -> 
             note_too_large(first._transport, sum(send.weight for send in sends))
         return [failure] * len(sends)
     except BaseException as e:
-        if first.group is None:  # this is the caller's thread
+        if first.group is None:  # the system has no threads left, so this is the caller's
             raise
         return [Failure(as_error(e), final=True)] * len(sends)

@@ -30,6 +30,7 @@ class Member:
     group: Group | None = None
 
 
+T = TypeVar("T")
 M = TypeVar("M", bound=Member)
 Carry = Callable[[Sequence[M]], None]  # makes one request, and stores an outcome in each member
 
@@ -53,8 +54,8 @@ class Group:
 class _Lane:
     def __init__(self) -> None:
         self.gathering: Group | None = None
-        self.in_flight: set[Group | Member] = set()
-        self.resuming: set[Group | Member] = set()  # those requests in flight whose response has arrived
+        self.in_flight: set[object] = set()
+        self.resuming: set[object] = set()  # those requests in flight whose response has arrived
 
     @property
     def has_room(self) -> bool:
@@ -83,19 +84,24 @@ class Sharer:
                     self._add(key, member, carry, max_weight)
                 except RuntimeError:
                     stranded.append(member)
+                    self._forget_if_idle(key)
         for member in stranded:
-            self._carry_here(key, member, carry)
+            carry([member])
             _wake([member])
 
-    def carry_or_join(self, key: str, member: M, carry: Carry[M], max_weight: float) -> bool:
-        """Makes the request in the caller's thread if it need not wait, and reports whether it did."""
-        lane = self._lanes.get(key) or _Lane()  # without the lock, a race costs only a request too many
-        goes_at_once = lane.gathering is None and lane.has_room
-        if goes_at_once:
-            self._carry_here(key, member, carry)
-        else:
-            self.join(key, [member], carry, max_weight)
-        return goes_at_once
+    def is_busy(self, key: str) -> bool:
+        """Reports whether a call would have to wait. It takes no lock, because a race costs only a request."""
+        lane = self._lanes.get(key) or _Lane()
+        return lane.gathering is not None or not lane.has_room
+
+    def alone(self, key: str, make_request: Callable[[], T]) -> T:
+        """Counts a request in the caller's own thread as in flight."""
+        try:
+            with self._lock:
+                self._lanes[key].in_flight.add(make_request)
+            return make_request()
+        finally:
+            self._end(key, make_request)
 
     def withdraw(self, member: Member) -> bool:
         """Removes a member unless its request has left, and reports whether it did."""
@@ -144,14 +150,6 @@ class Sharer:
         lane.gathering = group
         return group
 
-    def _carry_here(self, key: str, member: M, carry: Carry[M]) -> None:
-        try:
-            with self._lock:
-                self._lanes[key].in_flight.add(member)
-            carry([member])
-        finally:
-            self._end(key, member)
-
     def _carry(self, key: str, group: Group, carry: Carry[M]) -> None:
         group.may_leave.wait(group.leaves_by - time.monotonic())
         with self._lock:
@@ -172,15 +170,19 @@ class Sharer:
             _wake(group.members)
         group.members.clear()  # they refer to the group, and such a cycle would keep their payloads in memory
 
-    def _end(self, key: str, request: Group | Member) -> None:
+    def _end(self, key: str, request: object) -> None:
         with self._lock:
             lane = self._lanes[key]
             lane.in_flight.discard(request)
             lane.resuming.discard(request)
             if lane.gathering and lane.has_room:
                 lane.gathering.may_leave.set()
-            if not lane.gathering and not lane.in_flight:
-                del self._lanes[key]
+            self._forget_if_idle(key)
+
+    def _forget_if_idle(self, key: str) -> None:
+        lane = self._lanes[key]
+        if not lane.gathering and not lane.in_flight:
+            del self._lanes[key]
 
 
 def _wake(members: Sequence[Member]) -> None:

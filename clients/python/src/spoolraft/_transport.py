@@ -51,7 +51,7 @@ TOO_LARGE_FOR_PROXY = (
 caller_gone: ContextVar[threading.Event | None] = ContextVar("caller_gone", default=None)
 
 
-@dataclass(frozen=True)
+@dataclass
 class Response:
     status: int
     headers: Mapping[str, str]
@@ -68,8 +68,10 @@ class Response:
         return not framed and not self.body
 
 
-@dataclass(frozen=True)
+@dataclass
 class Request(Generic[T]):
+    """Change a copy. The class is not frozen only because that makes its constructor slow."""
+
     method: str
     path: str
     read: Callable[[Response], T]  # raises LookupError, TypeError or ValueError if no node sent this 2xx response
@@ -481,9 +483,11 @@ class Transport:
 
     def _exchange(self, node: str, request: Request[T], timeout: float, pace: Pace) -> Response:
         self._check_trust()
-        query = urlencode(without_none(request.query))
-        headers = urllib3.HTTPHeaderDict(self.pool.headers)
-        headers.update({name: str(value) for name, value in without_none(request.headers).items()})
+        query = request.query and urlencode(without_none(request.query))
+        headers = urllib3.HTTPHeaderDict(self.pool.headers or None)
+        for name, value in request.headers.items():
+            if value is not None:
+                headers[name] = str(value)
         headers["Authorization"] = f"Bearer {self._api_key}"
         if not request.is_change and is_untraced.get():  # the node would begin a trace for a periodic read
             headers["traceparent"] = UNSAMPLED

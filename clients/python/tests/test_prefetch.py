@@ -131,15 +131,17 @@ def test_slots_start_jobs_in_order_and_within_their_bounds(seed: int, monkeypatc
     count, took, limit = chance.choice([1, 3, 16]), chance.choice([1e-5, 0.004, 0.06]), chance.choice([5, 1000])
     most_ahead = min(count * int(0.05 / took), 1000)
     slots: Slots[int] = Slots(count, prefetch=True)
-    buffer, running, settling, total = deque(), [], 0, 0
+    buffer, running, settling, total, surplus = deque(), [], 0, 0, 0
     for _ in range(2000):
         step = chance.choice(["receive", "return", "return", "settle", "settle"])
         if step == "receive" and slots._may_receive():
             at_once, ahead = slots.await_room(limit)
             assert not buffer and 0 < at_once <= count - len(running) and at_once + ahead <= limit
+            assert slots.held + at_once <= count + surplus
             jobs = range(total, total + chance.randint(1, at_once + ahead))
             total += len(jobs)
-            started = slots.add(jobs)
+            surplus = len(jobs[at_once:])
+            started = slots.add(jobs, at_once)
             assert started[:at_once] == jobs[:at_once]
             running += started
             buffer += jobs[len(started) :]

@@ -76,16 +76,14 @@ class Jobs:
         self._steps: dict[Delivery, Steps] = {}
         self._newest: set[Delivery] = set()  # those of the latest receive whose handlers have not returned
 
-    def start(self, deliveries: Sequence[Delivery]) -> None:
+    def start(self, deliveries: Sequence[Delivery], at_once: int) -> None:
         """Starts the idle handlers. That can take long on a busy machine, so all leases are kept first."""
         for delivery in deliveries:
             self._renewer.add(delivery)
         for delivery in deliveries:
             self._await_confirmation(delivery)
-        if any(delivery.tenant for delivery in deliveries):  # the cluster takes each of its leases for a running job
-            self._slots.stop_prefetching()
         self._newest = set(deliveries)
-        for delivery in self._slots.add(deliveries):
+        for delivery in self._slots.add(deliveries, at_once):
             self._start_handler(delivery)
 
     def _start_handler(self, delivery: Delivery) -> None:
@@ -163,7 +161,7 @@ class Jobs:
         return bool(self._newest) and self._settler.can_wait()
 
     def _return_buffer(self) -> None:
-        for delivery in self._slots.give_up(at_once=self._shutdown.begun):
+        for delivery in self._slots.give_up(now=self._shutdown.begun):
             self._resume(delivery, self._process(delivery, None, time.monotonic()))
 
     def _resume_all(self) -> None:

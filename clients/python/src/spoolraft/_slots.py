@@ -30,6 +30,7 @@ class Slots(Generic[J]):
         self._count = count
         self._max_ahead = MAX_ITEMS if prefetch else 0
         self._ahead = 0
+        self._surplus = 0  # how many messages the latest response had ahead
         self._usual: float | None = None  # how long a job keeps its handler
         self.held = 0
         self._running: set[J] = set()
@@ -43,15 +44,16 @@ class Slots(Generic[J]):
         with self._lock:
             self._has_room.wait_for(self._may_receive)
             at_once = min(self._count - len(self._running), self._free, limit)
-            return at_once, min(self._ahead, self._free - at_once, limit - at_once)
+            return at_once, min(self._ahead, limit - at_once)
 
-    def add(self, jobs: Sequence[J]) -> Sequence[J]:
+    def add(self, jobs: Sequence[J], at_once: int) -> Sequence[J]:
         """Returns the leading jobs, which get the idle handlers. The others wait in the buffer."""
         with self._lock:
             started = jobs[: self._count - len(self._running)]
             self._running.update(started)
             self._buffer.extend(jobs[len(started) :])
             self._start_by = time.monotonic() + START_WITHIN
+            self._surplus = max(len(jobs) - at_once, 0)
             self.held += len(jobs)
             self.empty_since = math.inf
             return started
@@ -78,20 +80,16 @@ class Slots(Generic[J]):
             self._signal_room()
             return True
 
-    def give_up(self, *, at_once: bool) -> list[J]:
-        """Empties the buffer if its jobs have waited too long, or `at_once`, and returns them."""
+    def give_up(self, *, now: bool) -> list[J]:
+        """Empties the buffer if its jobs have waited too long, or `now`, and returns them."""
         with self._lock:
-            if not self._buffer or not (at_once or self._is_overdue):
+            if not self._buffer or not (now or self._is_overdue):
                 return []
             jobs = list(self._buffer)
             self._buffer.clear()
             self._ahead = 0
+            self._surplus = 0
             return jobs
-
-    def stop_prefetching(self) -> None:
-        with self._lock:
-            self._max_ahead = 0
-            self._ahead = 0
 
     def remove(self) -> None:
         with self._lock:
@@ -106,8 +104,8 @@ class Slots(Generic[J]):
 
     @property
     def _free(self) -> int:
-        """One share of `ahead` is for the buffer, and one for the acks that are on their way."""
-        return self._count + 2 * self._ahead - self.held
+        """A receive may overtake only as many acks as the latest response had messages ahead."""
+        return self._count + self._surplus - self.held
 
     @property
     def _is_overdue(self) -> bool:

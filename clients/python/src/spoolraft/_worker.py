@@ -163,8 +163,9 @@ class Worker:
         """Receives for all idle slots in one request, so that their number does not affect the cost of waiting."""
         try:
             while not self._shutdown.begun:
-                if deliveries := self._next(*self._slots.await_room(self._batch.size)):
-                    jobs.start(deliveries)
+                at_once, ahead = self._slots.await_room(self._batch.size)
+                if deliveries := self._next(at_once, ahead):
+                    jobs.start(deliveries, at_once)
                 del deliveries  # a waiting worker must not keep payloads in memory
         except BaseException as e:
             self._fail(e)

@@ -45,7 +45,7 @@ class Callers:
     def join(self, payload: str, **options: Any) -> Future[Sent]:
         before = self.gathered
         sending = self.send(payload, **options)
-        until(lambda: self.gathered > before, pause=0.001)
+        until(lambda: self.gathered > before or sending.done(), pause=0.001)
         return sending
 
     def release(self) -> None:

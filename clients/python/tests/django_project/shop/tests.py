@@ -521,6 +521,15 @@ class WorkTest(SpoolTest):
         assert sorted(refreshed(result).status for result in results) == ["READY"] * 5 + ["SUCCESSFUL"] * 3
         assert not any(message.retries for queue in ("default", "mail") for message in self.spool.sent(queue))
 
+    def test_max_tasks_is_exact_with_and_without_prefetching(self) -> None:
+        for _ in range(40):
+            echo.enqueue()
+        with mock.patch.multiple("spoolraft._slots", HORIZON=600, START_WITHIN=600):
+            self.work("--max-tasks", "5", "--no-prefetch")
+            assert self.spool.client.get_queue("default")["stats"]["releasedTotal"] == 0
+            self.work("--max-tasks", "10")
+        assert [message.retries for message in self.spool.sent("default")] == [0] * 25
+
     def test_a_batch_runs_what_is_due_and_logs_each_dead_letter(self) -> None:
         client = self.spool.client
         backend.create_queues()

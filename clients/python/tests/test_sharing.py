@@ -96,13 +96,11 @@ def test_only_a_member_with_a_key_outlasts_the_name(spool: Spool, connect: Conne
 def test_a_session_is_used_again_only_after_a_success(connect: Connect, steps: str) -> None:
     pool = Meddler(*steps.split())
     callers = connect(pool)
-    for _ in range(2):
-        sends = [callers.join("same"), callers.join("same")]
-        callers.release()
-        assert len({sending.result().id for sending in sends}) == 2
-        until(lambda: not callers.lanes)
-    first, last = (call.split("; ")[2] for call in (pool.calls[0], pool.calls[-1]))
-    assert (first == last) == (not steps)
+    sends = [callers.join("same"), callers.join("same")]
+    callers.release()
+    assert len({sending.result().id for sending in sends}) == 2
+    free = callers.client.sync._transport._sessions._free
+    assert any(session.name in pool.calls[0] for session in free) == (not steps)
 
 
 CHOICES = {

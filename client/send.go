@@ -183,7 +183,14 @@ func (c *Client) mayShare(m *Message) bool {
 	_, ownTransport := c.config.Transport.(*nodeTransport)
 	isPlain := !m.Handle && len(m.Provenance) == 0 && m.size() <= maxSharedMessage
 	isValid := m.hasValidHash() && checkAttributes(m.Attributes) == nil
-	return ownTransport && isPlain && isValid && m.fitsHeaders()
+	meansTheSame := ownTransport && !m.isSampled() && m.fitsHeaders()
+	return isPlain && isValid && meansTheSame
+}
+
+// isSampled reports whether the nodes add spans to the message's trace, which needs a request of its own.
+func (m *Message) isSampled() bool {
+	flags, _ := strconv.ParseUint(m.Traceparent[strings.LastIndex(m.Traceparent, "-")+1:], 16, 8) // It is 0 without a trace.
+	return flags&1 != 0
 }
 
 func (m *Message) fitsHeaders() bool {

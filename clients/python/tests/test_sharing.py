@@ -108,7 +108,7 @@ CHOICES = {
     "attributes": [{"colour": "rød"}, {"": "no name"}, {"a": "\ud800"}],
     "group": ["g", "g", " g ", "no such group", "g" * 300],
     "tenant": ["t", " t", "no such tenant"],
-    "traceparent": [f"00-{'1' * 32}-{'2' * 16}-01", "nonsense"],
+    "traceparent": [f"00-{'1' * 32}-{'2' * 16}-00", "no trace"],
     "delay": [3600, 10**9],
     "priority": [3],
 }

@@ -27,7 +27,8 @@ NOT_SENT = "The call ran out of time before its request was sent."
 
 def fits_shared_request(to: Destination, message: Message) -> bool:
     """A batch does not report the copies of a publish."""
-    return to.operation == "send" and size_of(message) <= MAX_SHARED_MESSAGE and fits_headers(message)
+    is_small = size_of(message) <= MAX_SHARED_MESSAGE and fits_headers(message)
+    return to.operation == "send" and is_small and not _is_sampled(message)
 
 
 def send_or_share(transport: Transport, requests: Requests, to: Destination, message: Message, end: float) -> Sent:
@@ -43,6 +44,11 @@ def send_or_share(transport: Transport, requests: Requests, to: Destination, mes
         except Failure as failure:
             failed = failure
         return transport.persist(request, pace, call, failed=failed)
+
+
+def _is_sampled(message: Message) -> bool:
+    """The nodes add spans only to the trace of a request. The lowest bit of the last hex digit marks a sampled one."""
+    return (message.traceparent or "").endswith(tuple("13579bdf"))
 
 
 class _Failed(NamedTuple):

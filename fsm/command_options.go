@@ -43,6 +43,7 @@ const (
 	optCall // Call, CallItem
 	optByReason
 	optSlots
+	optKeepPlace
 
 	allOptions = 1<<iota - 1
 )
@@ -90,6 +91,7 @@ var optionTable = [...]struct {
 	{option: optCall, since: Calls},
 	{option: optByReason, since: ReasonJobs},
 	{option: optSlots, since: FetchingAhead},
+	{option: optKeepPlace, since: FetchingAhead},
 }
 
 // needs returns the highest log version of the options, or 0 if there are none.
@@ -150,7 +152,7 @@ func (c *Command) options() optionSet {
 	case OpRenew:
 		return optLease.when(c.HasLease) | optLate.when(c.Late && c.NoFailedState) | optNoFailedState.when(c.NoFailedState)
 	case OpRelease:
-		return optRepeatable.when(c.Repeatable && c.Token.Sort == Lease) |
+		return optRepeatable.when(c.Repeatable && c.Token.Sort == Lease) | optKeepPlace.when(c.KeepPlace) |
 			optKeepRetention.when(c.KeepRetention) | optReason.when(c.KeepRetention && c.Reason != "")
 	case OpAck, OpDiscard:
 		return optRepeatable.when(c.Repeatable && c.Token.Sort == Lease) | optLate.when(c.Op == OpAck && c.Late)

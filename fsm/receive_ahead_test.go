@@ -7,7 +7,10 @@ import (
 )
 
 func aheadCommands() []namedCommand {
-	return []namedCommand{{"receive ahead", fsm.Command{Op: fsm.OpReceiveMany, Spool: fsm.DefaultSpool, Queue: "jobs", Count: 300, MaxBytes: 1_000, Slots: 2}}}
+	return []namedCommand{
+		{"receive ahead", fsm.Command{Op: fsm.OpReceiveMany, Spool: fsm.DefaultSpool, Queue: "jobs", Count: 300, MaxBytes: 1_000, Slots: 2}},
+		{"release in place", fsm.Command{Op: fsm.OpRelease, Spool: fsm.DefaultSpool, Token: fsm.Token{Sort: fsm.Lease, Queue: 1, Message: 2, Moves: 1}, KeepPlace: true}},
+	}
 }
 
 // A consumer with one slot fetches ahead, starts its first message, and crashes, again and again.

@@ -67,6 +67,9 @@ func addOptions(t *rapid.T, c *fsm.Command) {
 	if c.Op == fsm.OpRelease && oneOf(t, "keep retention", false, true) {
 		c.KeepRetention, c.Reason = true, oneOf(t, "reason", "busy", "")
 	}
+	if c.Op == fsm.OpRelease {
+		c.KeepPlace = oneOf(t, "keep place", false, true)
+	}
 	if c.Op == fsm.OpAck {
 		c.Late = oneOf(t, "late", false, true)
 	}

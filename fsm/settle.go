@@ -30,7 +30,7 @@ func (m *Machine) settle(sp *spool, c *Command) Result {
 	case OpNack:
 		q.nack(number, x, c, m.nowMs)
 	case OpRelease:
-		after := q.restarted(x.returned(m.nowMs+int64(c.DelaySeconds)*1000), c.DelaySeconds > 0 && !c.KeepRetention)
+		after := q.restarted(x.returned(q.releasedAtMs(&x, c, m.nowMs)), c.DelaySeconds > 0 && !c.KeepRetention)
 		after.spared = x.spared || c.KeepRetention && m.rules >= SparedMessages
 		if c.KeepRetention && m.rules >= EndedDelays {
 			after.backoffMs = c.DelaySeconds * 1000
@@ -60,6 +60,15 @@ func (m *Machine) settle(sp *spool, c *Command) Result {
 	}
 	m.done(sp, q)
 	return result
+}
+
+// releasedAtMs returns when the message x of a release becomes visible, which decides its place in the queue.
+func (q *queue) releasedAtMs(x *message, c *Command, nowMs int64) int64 {
+	keepsPlace := c.KeepPlace && c.DelaySeconds == 0 && !q.takesTurns()
+	if keepsPlace {
+		return min(x.firstVisible(), nowMs)
+	}
+	return nowMs + int64(c.DelaySeconds)*1000
 }
 
 // countAck records that a consumer has acked x.

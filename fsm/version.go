@@ -216,7 +216,7 @@ const (
 	// ReasonJobs adds [Job.ByReason], [Job.Leased] and [Job.Blocker].
 	ReasonJobs Version = 34
 
-	// FetchingAhead adds [Command.Slots].
+	// FetchingAhead adds [Command.Slots] and [Command.KeepPlace].
 	FetchingAhead Version = 34
 )
 

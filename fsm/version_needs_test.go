@@ -84,6 +84,7 @@ func everyCargo() []cargo {
 		{"RunNow", 31, []fsm.Op{fsm.OpRecover}, func(c *fsm.Command) { c.RunNow, c.DelaySeconds, c.RestartRetention = true, 0, false }},
 		{"IncludeLater", 31, jobs, func(c *fsm.Command) { c.IncludeLater = true }},
 		{"Slots", 34, []fsm.Op{fsm.OpReceiveMany}, func(c *fsm.Command) { c.Slots = 1 }},
+		{"KeepPlace", 34, []fsm.Op{fsm.OpRelease}, func(c *fsm.Command) { c.KeepPlace = true }},
 		{"ByReason", 34, jobs, func(c *fsm.Command) { c.ByReason.Text = "why" }},
 		{"Permit", 31, slices.Concat(sends, receives, settlements, jobs), func(c *fsm.Command) { c.Permit = fsm.PermitOf(fsm.APIKeyDocument, "k", 1) }},
 		{"ToOrigin", 27, jobs, func(c *fsm.Command) { c.ToOrigin = true }},

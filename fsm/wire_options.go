@@ -114,6 +114,7 @@ func (d *decoder) options(c *Command) {
 	}
 	c.Repeatable, c.RestartRetention = set&optRepeatable != 0, set&optRestartRetention != 0
 	c.KeepRetention = set&optKeepRetention != 0
+	c.KeepPlace = set&optKeepPlace != 0
 	if set&optRedrive != 0 && c.JobOrder != nil {
 		c.ToOrigin, c.PerSecond = d.Bool(), d.Uint32()
 	}

@@ -1135,7 +1135,7 @@ paths:
       operationId: release
       tags: [messages]
       summary: "Return a message without counting a retry."
-      description: Requires the scope `receive`. The request has no body.
+      description: "Requires the scope `receive`. The request has no body. With `Prefer: keep-place` and no delay, the message keeps its place in a queue without tenants."
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/leaseToken"

@@ -96,7 +96,11 @@ func (m *Model) receive(c *fsm.Command) fsm.Result {
 
 // countsLeases reports whether a rule of the queue takes each lease for a job that has started.
 func (q *queue) countsLeases() bool {
-	return q.settings.RecvRateLimit != fsm.RateLimit{} || q.settings.TenantConcurrency > 0 || len(q.tenantNames()) > 0
+	return q.settings.RecvRateLimit != fsm.RateLimit{} || q.servesTenants()
+}
+
+func (q *queue) servesTenants() bool {
+	return q.settings.TenantConcurrency > 0 || len(q.tenantNames()) > 0
 }
 
 // survivesCrash reports whether a message would lose only its first attempt if its lease from c were never settled.

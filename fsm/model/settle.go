@@ -42,6 +42,9 @@ func (m *Model) settle(c *fsm.Command) fsm.Result {
 	case fsm.OpRelease:
 		q.totals.Released++
 		msg.comeBack(m.nowMs + int64(c.DelaySeconds)*1000)
+		if c.KeepPlace && c.DelaySeconds == 0 && !q.servesTenants() {
+			msg.visibleAtMs = min(msg.keptFromMs, m.nowMs)
+		}
 		if !c.KeepRetention {
 			m.hide(msg, c.DelaySeconds)
 		} else if m.rules >= 31 {

@@ -1,6 +1,7 @@
 package workers
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -11,7 +12,7 @@ import (
 )
 
 // prefetchedMessagesReturn checks that a worker fetches ahead of a fast handler, and gives those messages back unharmed
-// when the handler hangs. A round shows nothing if the hanging message is the last of its response.
+// and in their order when the handler hangs. A round shows nothing if the hanging message is the last of its response.
 func prefetchedMessagesReturn(t *testing.T, k kind, on target) {
 	const rounds, size = 10, 40
 	s := newSite(t, k, on, client.Settings{})
@@ -23,6 +24,9 @@ func prefetchedMessagesReturn(t *testing.T, k kind, on target) {
 		sent = append(sent, payloads...)
 		s.send(payloads...)
 		s.awaitLines("start wait ", round+1)
+		later := fmt.Sprint("order after round ", round) // A message that lost its place would follow this one.
+		sent = append(sent, later)
+		s.send(later)
 		stats = s.await("only the hanging job is leased", func(c client.Counts) bool { return c.Pending == 1 })
 		for _, m := range s.messages("visible") {
 			if m.Retries != 0 {
@@ -37,7 +41,9 @@ func prefetchedMessagesReturn(t *testing.T, k kind, on target) {
 	if stats.ReleasedTotal == 0 {
 		t.Error("the worker never fetched ahead")
 	}
-	s.wantOnce("start ", sent...)
+	if started := s.out.lines("start "); !slices.Equal(started, sent) {
+		t.Errorf("the jobs started in the order %q", started)
+	}
 }
 
 // slowJobsGetNothingAhead relies on each job lasting longer than a prefetched message may wait.

@@ -259,6 +259,7 @@ func (a *author) settle() fsm.Command {
 		c.Reason, c.DelaySeconds, c.HasDelay = reason, delay, delay > 0 || a.oneIn(4)
 	case fsm.OpRelease:
 		c.DelaySeconds = delay
+		c.KeepPlace = since(a, fsm.FetchingAhead, a.oneIn(2))
 		if c.KeepRetention = since(a, fsm.Refusals, a.oneIn(2)); c.KeepRetention {
 			c.Reason = reason
 		}

@@ -6,6 +6,8 @@ import contextlib
 import math
 import time
 from collections.abc import Callable, Generator, Iterator, Sequence
+from dataclasses import replace
+from typing import TypeVar
 
 from ._batch import Outcomes
 from ._client import Client
@@ -14,8 +16,10 @@ from ._lease import ERROR_PAUSE, as_error, failover_within
 from ._messages import Delivery, Json, Settlement
 from ._sharer import Member, Sharer
 from ._threads import Pool, Task
-from ._transport import Failure, History, Pace, is_retryable
+from ._transport import Failure, History, Pace, Request, is_retryable
 from ._untraced import untraced
+
+T = TypeVar("T")
 
 MAX_LINGER = 0.002  # limits the wait for the other quick handlers of a receive
 MAX_THREADS = 8  # limits the requests in flight, however slow they are
@@ -31,6 +35,11 @@ def is_temporary(e: Error) -> bool:
 def may_be_from_gateway(e: Error) -> bool:
     """Gateways word their rejections as nodes do, but name no kind. Nodes name none in most 400s either."""
     return not is_temporary(e) and not e.kind and e.status > 400
+
+
+def _in_place(request: Request[T]) -> Request[T]:
+    """Asks the cluster to put released messages back where they were, instead of behind the backlog."""
+    return replace(request, headers={**request.headers, "Prefer": "keep-place"})
 
 
 class _Attempt(Member):
@@ -142,9 +151,9 @@ class Settler:
         transport, requests = self._client._transport, self._client._requests
         try:
             if len(settlements) > 1:
-                return transport.attempt(requests.settle_batch(settlements), pace)
+                return transport.attempt(_in_place(requests.settle_batch(settlements)), pace)
             # Proxies, metrics and fault rules know a single request by its operation.
-            transport.attempt(requests.settle(settlements[0]), pace)
+            transport.attempt(_in_place(requests.settle(settlements[0])), pace)
             return [{}]
         except Failure as failure:
             if failure.too_large_for_proxy and (half := len(settlements) // 2):

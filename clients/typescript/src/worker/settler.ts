@@ -3,7 +3,7 @@ import type { SpoolraftError } from "../errors.js";
 import type { Requests, Settle } from "../requests.js";
 import { Failure, GATEWAY_ERRORS, History, isTemporary, type Limits, mayBeFromGateway, type Pace } from "../retry.js";
 import { type Member, Sharer } from "../sharer.js";
-import type { Transport } from "../transport.js";
+import type { Request, Transport } from "../transport.js";
 
 const MAX_REQUESTS = 8;
 
@@ -57,8 +57,8 @@ export class Settler {
     const settles = attempts.map((attempt) => attempt.settle);
     // Proxies, metrics and fault rules know a single request by its operation.
     const outcomes = await (settles.length === 1
-      ? transport.attempt(requests.settle(settles[0]), pace)
-      : transport.attempt(requests.settleBatch(settles), pace));
+      ? transport.attempt(inPlace(requests.settle(settles[0])), pace)
+      : transport.attempt(inPlace(requests.settleBatch(settles)), pace));
     if (outcomes instanceof Failure && outcomes.tooLargeForProxy && members.length > 1) {
       const half = Math.floor(members.length / 2);
       await this.#request(members.slice(0, half));
@@ -70,4 +70,9 @@ export class Settler {
       resolve(outcome instanceof Failure ? outcome : undefined);
     }
   }
+}
+
+/** Asks the cluster to put released messages back where they were, instead of behind the backlog. */
+function inPlace<T>(request: Request<T>): Request<T> {
+  return { ...request, headers: { ...request.headers, Prefer: "keep-place" } };
 }

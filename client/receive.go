@@ -63,7 +63,7 @@ type ReceiveOptions struct {
 	PerGroup int
 
 	// Ahead is how many messages a batch may hold beyond its size, for a program that will start them in a moment. The
-	// cluster adds only messages that keep an attempt if the program crashes.
+	// cluster adds only messages that keep a retry if the program crashes.
 	Ahead int
 
 	// Key is the receive key, for programs that retry receives themselves. Repeating a receive with the same

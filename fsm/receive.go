@@ -169,10 +169,10 @@ func (q *queue) deliver(all []Delivery, c *Command, r *response) []Delivery {
 // running job, and messages that have waited could start together, faster than a rate limit allows.
 func (q *queue) allowsAhead() bool { return !q.takesTurns() && q.settings.RecvRateLimit.Burst == 0 }
 
-// mayWaitUnstarted reports whether x may be fetched ahead. If its consumer crashes, x must come back, and keep all but
-// one of its attempts.
+// mayWaitUnstarted reports whether x may be fetched ahead. If its consumer crashes, x must come back with a retry to
+// spare. Otherwise one crash would put hundreds of messages on their last attempts, more than can be kept apart.
 func (q *queue) mayWaitUnstarted(x *message, r *response) bool {
-	comesBack := r.untilMs != 0 && (q.settings.UnlimitedRetries || q.settings.MaxRetries > 0)
+	comesBack := r.untilMs != 0 && (q.settings.UnlimitedRetries || q.settings.MaxRetries > 1)
 	return comesBack && x.retries == 0
 }
 

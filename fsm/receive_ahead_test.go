@@ -16,7 +16,7 @@ func aheadCommands() []namedCommand {
 // A consumer with one slot fetches ahead, starts its first message, and crashes, again and again.
 func TestACrashFailsNoMessageThatWasFetchedAhead(t *testing.T) {
 	const messages = 5
-	for maxRetries := range uint32(3) {
+	for maxRetries := range uint32(4) {
 		r := newDeliveryRig(t, func(s *fsm.Settings) { s.MaxRetries = maxRetries })
 		r.ok(fsm.AdoptRules(fsm.FetchingAhead, false))
 		for range messages {
@@ -37,7 +37,7 @@ func TestACrashFailsNoMessageThatWasFetchedAhead(t *testing.T) {
 			}
 		}
 		fetchedAhead := largest == messages
-		if len(starts) != messages || r.stats("q").Failed != messages || fetchedAhead != (maxRetries > 0) {
+		if len(starts) != messages || r.stats("q").Failed != messages || fetchedAhead != (maxRetries > 1) {
 			t.Errorf("with %d retries, the starts are %v, and the largest response had %d messages", maxRetries, starts, largest)
 		}
 	}

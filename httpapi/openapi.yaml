@@ -1574,7 +1574,7 @@ paths:
         Requires the scope `receive`. The request has no body, and waits for one message, not for `max`. After the first message, a
         response holds at most 8 MiB of payloads, or less on a node with under 1 GiB of memory. Each message counts against the queue's
         rate limit. Send `Accept: application/vnd.spoolraft.batch` for a binary response.
-        The header `Spoolraft-Ahead` allows that many messages beyond `max`, of those that would keep an attempt if the consumer crashed.
+        The header `Spoolraft-Ahead` allows that many messages beyond `max`, of those that would keep a retry if the consumer crashed.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/queueName"

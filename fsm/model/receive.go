@@ -103,13 +103,13 @@ func (q *queue) servesTenants() bool {
 	return q.settings.TenantConcurrency > 0 || len(q.tenantNames()) > 0
 }
 
-// survivesCrash reports whether a message would lose only its first attempt if its lease from c were never settled.
+// survivesCrash reports whether a message would keep two attempts, having lost only its first, if its lease from c were never settled.
 func (q *queue) survivesCrash(c *fsm.Command, msg *message) bool {
 	seconds := q.settings.LeaseTimeoutSeconds
 	if c.HasLease {
 		seconds = c.LeaseSeconds
 	}
-	return seconds > 0 && msg.retries == 0 && (q.settings.MaxRetries >= 1 || q.settings.UnlimitedRetries)
+	return seconds > 0 && msg.retries == 0 && (q.settings.MaxRetries >= 2 || q.settings.UnlimitedRetries)
 }
 
 // response describes a receive that is being filled.

@@ -107,9 +107,9 @@ worker.run()
 
 
 def test_a_killed_worker_fails_nothing_that_has_not_run(backlog: Spool) -> None:
-    backlog.client.update_queue("q", maxRetries=1)
+    backlog.client.update_queue("q", maxRetries=2)
     ids, started = [message["id"] for message in backlog.messages()], set()
-    for _ in range(2):
+    for _ in range(3):
         with backlog.program(KILLED, stdout=subprocess.PIPE) as worker:
             started |= {ids[int(line)] for line in worker.stdout}
             assert worker.wait() == -signal.SIGKILL

@@ -126,11 +126,11 @@ describe("prefetching", { concurrency: true }, () => {
     assert.deepEqual([started.length, new Set(started).size], [400, 400]);
   });
 
-  for (const maxRetries of [0, 1]) {
+  for (const maxRetries of [0, 2]) {
     test(`fails nothing that has not run when it is killed, with ${maxRetries} retries`, async (t) => {
       const spool = await withQueue(t, { maxRetries, leaseTimeoutSeconds: 5 });
       await spool.client.sendBatch("q", numbered(200).toSpliced(100, 1, { payload: "kill" }));
-      // The first crash uses an attempt of each prefetched message, so the second would fail them.
+      // If every crash used an attempt of each prefetched message, the last would fail them.
       for (let attempt = 0; attempt <= maxRetries; attempt++) {
         await once(startBlocking(t, spool, {}), "exit");
         await until(async () => (await spool.stats()).pending === 0);

@@ -72,7 +72,7 @@ func failNative(w http.ResponseWriter, r *rule, t target, requestID string) {
 }
 
 // failsItems reports whether a batch gets the rule's error in each item, as it would from a real cluster.
-func (r *rule) failsItems() bool { return r.PerItem || r.Fault == fault507 }
+func (r *rule) failsItems() bool { return r.PerItem || r.Fault == fault409 || r.Fault == fault507 }
 
 // countItems returns the number of outcomes in the response to a batch. It is 0 for a malformed batch, and for
 // any other request.

@@ -312,7 +312,6 @@ func TestRulesTakeAnIdempotencyKeyForTheKeyOfASingleSend(t *testing.T) {
 	s := newServer(t)
 	s.add(`{"fault":"409","firstOfKey":1}`)
 	for _, key := range []string{"a", "b"} {
-		s.mustCall("POST", sendPath+"-batch", `{"items":[{"payload":"x"}]}`, 200, "Idempotency-Key", key)
 		s.mustCall("POST", sendPath, "x", 409, "Idempotency-Key", key)
 		s.mustCall("POST", sendPath, "x", 201, "Idempotency-Key", key)
 	}
@@ -342,6 +341,22 @@ func TestARuleCountsTheKeysOfItsSends(t *testing.T) {
 		if got := s.rules()[0].keyCounts; got != tt.want {
 			t.Errorf("%+v: got %+v", tt, got)
 		}
+	}
+}
+
+func TestABatchOfKeyedSendsGets409InItsItems(t *testing.T) {
+	const keyed = `{"items":[{"payload":"x","dedupString":"k"}]}`
+	busy := newServer(t)
+	busy.broker.code = fsm.CodeDedupInFlight
+	want := busy.mustCall("POST", sendPath+"-batch", keyed, 200)
+	s := newServer(t)
+	s.add(`{"fault":"409","operation":"send"}`)
+	if got := s.mustCall("POST", sendPath+"-batch", keyed, 200); got.body != want.body {
+		t.Errorf("the response is %s, want %s", got.body, want.body)
+	}
+	s.mustCall("POST", sendPath+"-batch", `{"items":[{"payload":"x"}]}`, 200)
+	if calls := s.broker.calls.Load(); calls != 1 {
+		t.Errorf("%d batches were carried out, want the one without a key", calls)
 	}
 }
 

@@ -186,7 +186,7 @@ func (t target) canGet(fault string) bool {
 	case fault402:
 		return t.operation.inSpool()
 	case fault409:
-		return t.key != "" && t.sqs == nil
+		return t.sqs == nil && t.hasKeys()
 	case fault429:
 		return t.sqs == nil
 	case fault507:

@@ -112,7 +112,7 @@ func producerCases(attemptTimeout time.Duration, seed uint32) []producerCase {
 		{name: "refuse", steps: []step{refuse(refusalTime)}, loses: mistakeTooSoon, givesUp: mistakeTooSoon},
 		{name: "cut", steps: strikes(once("cut", after)),
 			loses: "The body is read outside the retry loop.", givesUp: "The body is read outside the retry loop."},
-		{name: "409", steps: strikes(once("409", before)), onlyFor: "single sends with a deduplication key over the native API",
+		{name: "409", steps: strikes(once("409", before)), onlyFor: "sends with a deduplication key over the native API",
 			loses: "Every 4xx is treated as final.", givesUp: "Every 4xx is treated as final."},
 		{name: "500", steps: strikes(once("500", before), once("500", after)),
 			loses: "A 500 is ignored, although its outcome is unknown.", givesUp: "A 500 is not retried, or not often enough.", repeats: mistakeNotStored},

@@ -182,7 +182,7 @@ export class Engine {
     } else {
       this.#stoppedAt = Math.min(this.#stoppedAt, now());
       if (message.type === "abort") this.#abortedAt = Math.min(this.#abortedAt, now());
-      for (const job of this.#jobs.values()) this.#inspect(job);
+      this.#inspectAll(now());
       this.#changed();
     }
   }
@@ -259,7 +259,7 @@ export class Engine {
       const prefetched = index >= count;
       const job = { number: this.#nextJob++, id, retries, lease: leases[index], index, prefetched, offer };
       this.#jobs.set(job.number, job);
-      this.#inspect(job);
+      this.#inspect(job, offer.at);
     }
     this.#post({ type: "offer", firstJob, items, board });
   }
@@ -270,7 +270,7 @@ export class Engine {
     // Of several handlers, any one may be blocking the others, so none is charged for that time.
     if (blockedFor > BLOCKED_AFTER && running.size > 1) this.#excuse(time - this.#watchedAt, blockedFor);
     this.#watchedAt = time;
-    for (const job of this.#jobs.values()) this.#inspect(job);
+    this.#inspectAll(time);
     if (this.#jobs.size > 0 && this.plan.timeoutMs < Infinity) this.#ping();
   }
 
@@ -300,17 +300,22 @@ export class Engine {
     this.#changed();
   }
 
-  #inspect(job: Job): void {
+  /** Handlers claim jobs from the front meanwhile. Withdrawing from the back keeps them from skipping one. */
+  #inspectAll(time: number): void {
+    for (const job of [...this.#jobs.values()].reverse()) this.#inspect(job, time);
+  }
+
+  #inspect(job: Job, time: number): void {
     const stage = Atomics.load(job.offer.stages, job.index);
     if (stage === Stage.succeeded) void this.#conclude(job.number, { op: "ack" });
     else if (stage === Stage.started) this.#inspectStarted(job);
-    else this.#inspectOffered(job);
+    else this.#inspectOffered(job, time);
   }
 
-  #inspectOffered({ number, id, lease, offer, index, prefetched }: Job): void {
+  #inspectOffered({ number, id, lease, offer, index, prefetched }: Job, time: number): void {
     offer.leaseEnds[index] = timeOrigin + lease.deadline;
     const { lost } = lease;
-    const late = now() >= offer.at + (prefetched ? START_AHEAD_WITHIN : START_WITHIN);
+    const late = time >= offer.at + (prefetched ? START_AHEAD_WITHIN : START_WITHIN);
     if (!(lost || late || this.#stopping) || !claim(offer.stages, index, Stage.withdrawn)) return;
     if (lost)
       this.#warn(

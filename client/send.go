@@ -202,8 +202,12 @@ func (c *Client) sendShared(ctx context.Context, path string, m Message) (Sent, 
 	own.Payload = bytes.Clone(m.Payload)
 	own.Attributes = maps.Clone(m.Attributes)
 	p := c.newPace()
+	lane := path
+	if m.effect() == once {
+		lane += " with keys" // Only such a request may leave a silent node early.
+	}
 	first := c.sends.share(ctx, p, operation[Message]{
-		lane: path, item: own, size: m.size(),
+		lane: lane, item: own, size: m.size(),
 		batch: func(messages []Message) batch { return messageBatch(path+"-batch", messages) },
 	})
 	if first.succeeded() {

@@ -178,7 +178,11 @@ func (s *sharer[T]) leave(request *sharedRequest[T], m *member[T], cause error) 
 		<-request.done
 		return m.share
 	}
-	return share{outcome: itemOutcome{err: lost(cause, sealed, true)}}
+	err := lost(cause, true, true)
+	if !sealed {
+		err = &Error{Outcome: Failed, cause: cause, Message: "The call ended before its request was sent, so nothing happened: " + cause.Error() + "."}
+	}
+	return share{outcome: itemOutcome{err: err}}
 }
 
 // attempt sends the request, and gives each member its share.

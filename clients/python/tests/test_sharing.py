@@ -49,8 +49,8 @@ class Callers:
         return sending
 
     def release(self) -> None:
-        [lane] = self.lanes.values()
-        lane.gathering.may_leave.set()
+        for lane in list(self.lanes.values()):
+            lane.gathering.may_leave.set()
 
 
 Connect = Callable[[urllib3.PoolManager], Callers]
@@ -71,10 +71,11 @@ def stored(spool: Spool) -> dict[str, str]:
 
 @both_kinds
 @pytest.mark.parametrize("steps", ["", "lose", "lose lose lose", "forget", "forget lose", "413", "413 lose"])
-def test_each_message_is_stored_once_with_its_own_id(spool: Spool, connect: Connect, steps: str) -> None:
-    pool, keys = Meddler(*steps.split()), random.Random(steps)
+@pytest.mark.parametrize("keyed", [False, True])
+def test_each_message_is_stored_once_with_its_own_id(spool: Spool, connect: Connect, steps: str, keyed: bool) -> None:
+    pool = Meddler(*steps.split())
     callers = connect(pool)
-    sends = {str(n): callers.join(str(n), dedup_key=keys.choice([None, None, str(n)])) for n in range(8)}
+    sends = {str(n): callers.join(str(n), dedup_key=str(n) if keyed else None) for n in range(8)}
     callers.release()
     assert {sending.result().id: text for text, sending in sends.items()} == stored(spool)
     assert len(pool.calls) == (len(steps.split()) + 8 if steps else 1)
@@ -83,12 +84,23 @@ def test_each_message_is_stored_once_with_its_own_id(spool: Spool, connect: Conn
 
 @both_kinds
 @pytest.mark.parametrize("step", ["forget", "strip"])
-def test_only_a_member_with_a_key_outlasts_the_name(spool: Spool, connect: Connect, step: str) -> None:
+@pytest.mark.parametrize("keyed", [False, True])
+def test_only_a_member_with_a_key_outlasts_the_name(spool: Spool, connect: Connect, step: str, keyed: bool) -> None:
     callers = connect(Meddler("lose", step, step))
-    keyless, keyed = callers.join("keyless"), callers.join("keyed", dedup_key="key")
+    sends = [callers.join(text, dedup_key=text if keyed else None) for text in "ab"]
     callers.release()
-    assert isinstance(keyless.exception(), OutcomeUnknown) and keyed.result().duplicate
-    assert sorted(stored(spool).values()) == ["keyed", "keyless"]
+    for sending in sends:
+        assert sending.result().duplicate if keyed else isinstance(sending.exception(), OutcomeUnknown)
+    assert sorted(stored(spool).values()) == ["a", "b"]
+
+
+@both_kinds
+def test_sends_with_keys_share_only_with_each_other(connect: Connect) -> None:
+    pool = Meddler()
+    callers = connect(pool)
+    sends = [callers.join("text", dedup_key=key) for key in ["a", None, "b", None]]
+    callers.release()
+    assert len({sending.result().id for sending in sends}) == 4 and len(pool.calls) == 2
 
 
 @both_kinds

@@ -44,7 +44,8 @@ export class Sender {
     const size = sizeOf(message);
     const mayShare = to.kind === "queue" && size <= MAX_MESSAGE_BYTES && !isTraced(message);
     if (!mayShare) return transport.call(requests.send(to, message), pace);
-    const lane = requests.queue(to.name);
+    // Only a request whose messages all have keys may leave a silent node early.
+    const lane = `${requests.queue(to.name)} ${message.keyed}`;
     return transport.sendCall(true, message.keyed, async (call) => {
       const first = await this.#sharer.share(lane, { to, message, size, pace, call });
       const stored = first !== undefined && !(first instanceof Failure);

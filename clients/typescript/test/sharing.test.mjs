@@ -85,13 +85,22 @@ test("the members of a lost response are retried alone under its name, whose ses
 });
 
 test("without a name, only the members that have keys are retried", async (t) => {
+  for (const keyed of [false, true]) {
+    const spool = await withQueue(t);
+    const client = spool.connect((await proxy(t, spool, (count) => count === 1)).url);
+    const send = (text) => outcome(client.send("q", text, { dedupKey: keyed ? text : undefined }));
+    for (const result of await Promise.all([send("a"), send("b")])) {
+      assert(keyed ? result.duplicate : result.name === "OutcomeUnknownError");
+    }
+    assert.deepEqual(await texts(spool), ["a", "b"]);
+  }
+});
+
+test("sends with keys share only with each other", async (t) => {
   const spool = await withQueue(t);
-  const client = spool.connect((await proxy(t, spool, (count) => count === 1)).url);
-  const [keyless, keyed] = await Promise.all([
-    outcome(client.send("q", "a")),
-    client.send("q", "b", { dedupKey: "k" }),
-  ]);
-  assert.deepEqual([keyless.name, keyed.duplicate, await texts(spool)], ["OutcomeUnknownError", true, ["a", "b"]]);
+  const { client, routes } = await proxied(t, spool);
+  await Promise.all(["a", undefined, "b", undefined].map((dedupKey) => client.send("q", "text", { dedupKey })));
+  assert.deepEqual(routes(), ["send-batch", "send-batch"]);
 });
 
 for (const seed of [1, 2, 3]) {

@@ -31,16 +31,21 @@ def fits_shared_request(to: Destination, message: Message) -> bool:
     return to.operation == "send" and is_small and not _is_sampled(message)
 
 
+def _lane_of(to: Destination, message: Message) -> str:
+    """Only a request whose messages all have keys may leave a silent node early."""
+    return f"{to.path} with keys" if message.dedup_key else to.path
+
+
 def send_or_share(transport: Transport, requests: Requests, to: Destination, message: Message, end: float) -> Sent:
     """Sends a message that fits a shared request. It goes at once in the caller's thread, unless its queue is busy."""
-    sharer = transport.sharer()
-    if sharer.is_busy(to.path) and not is_instrumented(transport.pool):
+    sharer, lane = transport.sharer(), _lane_of(to, message)
+    if sharer.is_busy(lane) and not is_instrumented(transport.pool):
         send = SharedSend(transport, requests, to, message, end)
         return send.attempt() or send.retry()
     request, pace = requests.send(to, message), Pace(transport, end=end)
     with transport.send_call(stores=True, keyed=request.idempotent) as call:
         try:
-            return sharer.alone(to.path, lambda: transport.attempt(request, pace, call))
+            return sharer.alone(lane, lambda: transport.attempt(request, pace, call))
         except Failure as failure:
             failed = failure
         return transport.persist(request, pace, call, failed=failed)
@@ -90,7 +95,7 @@ class SharedSend(Member):
         ended.acquire()
         self.wake = ended.release
         try:
-            self._sharer.join(self._to.path, [self], _carry, self._max_weight)
+            self._sharer.join(_lane_of(self._to, self._message), [self], _carry, self._max_weight)
             ended.acquire(timeout=min(self._time_left, threading.TIMEOUT_MAX))
         except BaseException:
             self._sharer.withdraw(self)
@@ -104,7 +109,7 @@ class SharedSend(Member):
         ended: asyncio.Future[None] = self.loop.create_future()
         self.wake = lambda: None if ended.done() else ended.set_result(None)
         try:
-            self._sharer.join(self._to.path, [self], _carry, self._max_weight)
+            self._sharer.join(_lane_of(self._to, self._message), [self], _carry, self._max_weight)
             await (ended if self._end == math.inf else asyncio.wait([ended], timeout=self._time_left))
         except BaseException:
             self._sharer.withdraw(self)

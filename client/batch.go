@@ -129,7 +129,11 @@ func (c *Client) settleBatchCall(settles []Settle, items []int) call {
 		sort, encode = batchOptions, (*Settle).appendWithOptions
 	}
 	body := appendBatch(nil, sort, items, func(b []byte, i int) []byte { return encode(&settles[i], b) })
-	return c.repeatable(batchCall(c.inSpool("/settle-batch"), url.Values{}, body))
+	k := batchCall(c.inSpool("/settle-batch"), url.Values{}, body)
+	if slices.ContainsFunc(settles, func(s Settle) bool { return s.KeepPlace }) {
+		k.header.Set("Prefer", preferPlace)
+	}
+	return c.repeatable(k)
 }
 
 func batchCall(path string, query url.Values, body []byte) call {

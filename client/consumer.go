@@ -177,7 +177,7 @@ func (r *consumerRun) start(leases []*keptLease) {
 	for _, l := range leases {
 		r.slots.stopPrefetching()
 		r.tasks.Go(func() {
-			l.settle(Settle{Op: OpRelease})
+			l.settle(Settle{Op: OpRelease, KeepPlace: true})
 			r.slots.settled()
 		})
 	}
@@ -332,7 +332,7 @@ func (r *consumerRun) process(l *keptLease) (needsAck bool) {
 		return false
 	}
 	if r.receiving.Err() != nil {
-		l.settle(Settle{Op: OpRelease})
+		l.settle(Settle{Op: OpRelease, KeepPlace: true})
 		return false
 	}
 	err := r.handle(l.ctx, d)
@@ -363,7 +363,7 @@ func (r *consumerRun) process(l *keptLease) (needsAck bool) {
 	case permanent:
 		l.settle(Settle{Op: OpFail, Reason: failureReason(err)})
 	case r.working.Err() != nil:
-		l.settle(Settle{Op: OpRelease})
+		l.settle(Settle{Op: OpRelease, KeepPlace: true})
 	case l.foundNoRoom.Load():
 		r.postpone(l, failureReason(err))
 	default:

@@ -182,24 +182,12 @@ func (l *keptLease) settle(s Settle) {
 // trySettle is like [Client.Settle], but shares its first attempt with the consumer's other settlements.
 func (l *keptLease) trySettle(ctx context.Context, s Settle) error {
 	p := l.client.newPace()
-	first := l.run.settlements.share(ctx, p, operation[Settle]{item: s, batch: l.client.settleBatchInPlace})
+	first := l.run.settlements.share(ctx, p, operation[Settle]{item: s, batch: l.client.settleBatch})
 	if first.succeeded() {
 		return nil
 	}
-	_, err := l.client.resume(ctx, p, l.client.settleCall(s).inPlace(), first)
+	_, err := l.client.resume(ctx, p, l.client.settleCall(s), first)
 	return err
-}
-
-// inPlace asks the cluster to put the messages that k releases back where they were, instead of behind the backlog.
-func (k call) inPlace() call {
-	k.header.Set("Prefer", "keep-place")
-	return k
-}
-
-func (c *Client) settleBatchInPlace(settles []Settle) batch {
-	b := c.settleBatch(settles)
-	b.call = func(items []int) call { return c.settleBatchCall(settles, items).inPlace() }
-	return b
 }
 
 // mayYetSucceed reports whether a settlement that has failed so many times deserves another try.

@@ -44,7 +44,12 @@ type Settle struct {
 	// LeaseFor is how long the lease lasts after an OpRenew. Zero selects the queue's lease
 	// timeout.
 	LeaseFor time.Duration
+	// KeepPlace puts the message of an OpRelease without a delay back where it was, instead of behind the backlog,
+	// unless its queue has tenants. It applies to all releases of a batch.
+	KeepPlace bool
 }
+
+const preferPlace = "keep-place"
 
 // check rejects options that could not take effect.
 func (s *Settle) check() error {
@@ -58,6 +63,8 @@ func (s *Settle) check() error {
 		return errors.New("set Delay or Backoff, not both")
 	case s.Reason != "" && s.Op != OpNack && s.Op != OpFail:
 		return fmt.Errorf("a reason applies only to nack and fail, not to %s", route)
+	case s.KeepPlace && s.Op != OpRelease:
+		return fmt.Errorf("KeepPlace applies only to release, not to %s", route)
 	case s.LeaseFor != 0 && s.Op != OpRenew:
 		return fmt.Errorf("a lease length applies only to renew, not to %s", route)
 	case s.LeaseFor < 0:
@@ -136,6 +143,9 @@ func (c *Client) settleCall(s Settle) call {
 	}
 	if s.Reason != "" {
 		k.header.Set(headerReason, url.PathEscape(truncateReason(s.Reason)))
+	}
+	if s.KeepPlace {
+		k.header.Set("Prefer", preferPlace)
 	}
 	if s.Op != OpRenew {
 		k = c.repeatable(k)

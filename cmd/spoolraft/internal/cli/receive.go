@@ -265,7 +265,7 @@ func (r *receiver) requestOnce(ctx context.Context, api *client.Client, key stri
 	return []*client.Delivery{d}, err
 }
 
-// release returns messages to the queue without counting a retry.
+// release returns messages to their places in the queue without counting a retry.
 func (r *receiver) release(deliveries []*client.Delivery) {
 	if len(deliveries) == 0 {
 		return

@@ -72,6 +72,19 @@ func TestOnlyAFileGetsMessagesAhead(t *testing.T) {
 	}), &stderr)
 }
 
+func TestMessagesThatCannotBeWrittenKeepTheirPlaces(t *testing.T) {
+	t.Parallel()
+	s := newShell(t)
+	s.ok("queue create q")
+	s.exits(exit.Done, "", "a\nb\nc\n", "send --lines q")
+	Run(t.Context(), s.args("recv --count 2 --ack --raw q"), nil, writerFunc(func([]byte) (int, error) { return 0, os.ErrPermission }), io.Discard)
+	var received bytes.Buffer
+	Run(t.Context(), s.args("recv --count 3 --ack --raw q"), nil, &received, io.Discard)
+	if received.String() != "abc" {
+		t.Errorf("the next command received %q", &received)
+	}
+}
+
 // writerFunc adapts a function to io.Writer, so that a test can control how standard output behaves.
 type writerFunc func([]byte) (int, error)
 

@@ -63,7 +63,7 @@ func (r *receiver) ackAll(ctx context.Context, printed []*client.Delivery) error
 func settlementsOf(deliveries []*client.Delivery, op client.Op) []client.Settle {
 	all := make([]client.Settle, len(deliveries))
 	for i, d := range deliveries {
-		all[i] = client.Settle{Lease: d.Lease, Op: op}
+		all[i] = client.Settle{Lease: d.Lease, Op: op, KeepPlace: op == client.OpRelease}
 	}
 	return all
 }

@@ -117,19 +117,21 @@ func (s *sharer[T]) beginRequest(ctx context.Context, p pace, l *lane[T], batchO
 	l.requests++
 	go func() {
 		defer cancel(nil)
-		defer close(request.done)
 		hasTurn := l.awaitTurn()
 		runtime.Gosched() // Runnable goroutines can still add their operations.
 		s.seal(l, request)
 		endTurn := func() { s.endRequest(l, hasTurn) }
 		if len(request.members) == 1 {
 			request.members[0].share.endTurn = endTurn
+			close(request.done)
 			return
 		}
-		defer endTurn()
 		if len(request.members) > 0 {
 			request.attempt(ctx, &p, batchOf)
 		}
+		close(request.done)
+		runtime.Gosched() // The members' next operations can gather, instead of the first going alone.
+		endTurn()
 	}()
 }
 

@@ -153,8 +153,8 @@ func (q *fakeQueue) wantRequests(sizes ...int) (requests []settleRequest) {
 // that the consumer must wait before it sends another. It returns those requests.
 func (q *fakeQueue) occupy() []settleRequest {
 	q.t.Helper()
-	q.finish(0, maxSharedRequests)
-	return q.wantRequests(slices.Repeat([]int{1}, maxSharedRequests)...)
+	q.finish(0, maxSettleRequests)
+	return q.wantRequests(slices.Repeat([]int{1}, maxSettleRequests)...)
 }
 
 func (q *fakeQueue) wantLeased(total int) {
@@ -216,9 +216,9 @@ func TestSharedSettlementsHaveTheirOwnOutcomes(t *testing.T) {
 func TestSlowRequestsDoNotHoldUpSettlements(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const waiting = maxBatchItems + 2
-		q := consumeFakeQueue(t, maxSharedRequests+waiting)
+		q := consumeFakeQueue(t, maxSettleRequests+waiting)
 		q.occupy()
-		q.finish(maxSharedRequests, waiting)
+		q.finish(maxSettleRequests, waiting)
 		time.Sleep(maxSharingWait)
 		q.wantRequests(2, maxBatchItems)
 	})

@@ -109,7 +109,7 @@ type consumerRun struct {
 	slots     *slots
 	renewer   *renewer
 
-	settlements sharer[Settle]
+	settlements *sharer[Settle]
 
 	hasReceived atomic.Bool // whether a receive has succeeded, even without a message
 }
@@ -139,34 +139,52 @@ func (c *Consumer) Run(ctx context.Context) error {
 	r := &consumerRun{
 		Consumer: c, receiving: receiving, working: working, waiting: waiting,
 		slots: newSlots(max(c.Workers, 1), !c.NoPrefetch), renewer: newRenewer(),
+		settlements: newSharer[Settle](maxSettleRequests),
 	}
 	c.Client.runs.Store(r, true)
 	defer c.Client.runs.Delete(r)
 	renewing, stopRenewing := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopRenewing()
 	go r.renewer.run(renewing)
-	defer r.tasks.Wait()
+	var rejection error
+	var once sync.Once
 	for {
 		wanted := r.slots.awaitDemand(receiving)
 		if wanted.count == 0 {
-			return nil
+			r.tasks.Wait()
+			return rejection
 		}
-		deliveries, err := r.next(polling, wanted)
-		if err != nil {
-			stop()
-			if r.slots.holdsAny() {
-				r.reportOutage(fmt.Errorf("no more messages can be received, so the worker stops after its running jobs: %w", err), true)
+		r.tasks.Go(func() {
+			deliveries, err := r.next(polling, wanted)
+			limited := errors.Is(err, RateLimited)
+			if err != nil && !limited {
+				stop()
+				once.Do(func() {
+					rejection = err
+					if r.slots.holdsMoreThan(wanted.count) {
+						r.reportOutage(fmt.Errorf("no more messages can be received, so the worker stops after its running jobs: %w", err), true)
+					}
+				})
 			}
-			return err
-		}
-		r.slots.hold(wanted, len(deliveries))
-		r.start(r.keepAll(deliveries))
+			r.start(wanted, r.keepAll(deliveries), limited)
+		})
 	}
 }
 
-// start gives each message to a handler, in order, and releases those for which none becomes idle in time. The next
-// receive waits for that, so the handlers that it counts as idle stay idle until its messages arrive.
-func (r *consumerRun) start(leases []*keptLease) {
+// start ends a receive, and gives its first messages to the handlers that it has reserved.
+func (r *consumerRun) start(wanted demand, leases []*keptLease, limited bool) {
+	r.slots.endReceive(wanted, len(leases), limited)
+	reserved := min(len(leases), wanted.count)
+	for _, l := range leases[:reserved] {
+		r.tasks.Go(func() { r.run(l) })
+	}
+	if len(leases) > reserved {
+		r.startPrefetched(leases[reserved:])
+	}
+}
+
+// startPrefetched gives each message to a handler, in order, and releases those for which none becomes idle in time.
+func (r *consumerRun) startPrefetched(leases []*keptLease) {
 	patience, cancel := context.WithTimeout(r.receiving, startWithin)
 	defer cancel()
 	for len(leases) > 0 && r.slots.awaitHandler(patience) {
@@ -174,8 +192,8 @@ func (r *consumerRun) start(leases []*keptLease) {
 		leases = leases[1:]
 		r.tasks.Go(func() { r.run(l) })
 	}
+	r.slots.endWaiting(len(leases) == 0)
 	for _, l := range leases {
-		r.slots.stopPrefetching()
 		r.tasks.Go(func() {
 			l.settle(Settle{Op: OpRelease, KeepPlace: true})
 			r.slots.settled()
@@ -199,7 +217,8 @@ func (r *consumerRun) run(l *keptLease) {
 //
 // next returns when it gets messages, when it is certain that no attempt leased a message, when an error
 // is permanent, or when the shutdown begins. If the queue is rate limited, next first waits for the limit,
-// but at most for maxRatePause.
+// but at most for maxRatePause. It then returns [RateLimited], unless an earlier attempt may have leased
+// messages.
 func (r *consumerRun) next(polling context.Context, wanted demand) ([]*Delivery, error) {
 	c, key := r.fastFailoverClient(failoverAfter), rand.Text()
 	unresolved := false // whether an attempt without a response may have leased messages
@@ -227,7 +246,7 @@ func (r *consumerRun) next(polling context.Context, wanted demand) ([]*Delivery,
 			e, _ := errors.AsType[*Error](err)
 			sleep(r.receiving, min(cmp.Or(e.RetryAfter, errorPause), maxRatePause))
 			if !unresolved {
-				return nil, nil
+				return nil, err
 			}
 		default:
 			r.reportOutage(err, !reported)

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// maxSharedRequests is how many requests of a lane may be in flight before new operations wait for one to end.
-	maxSharedRequests = 2
+	// With so many requests of a lane in flight, new operations wait for one to end.
+	maxSendRequests, maxSettleRequests = 2, 4
 	// maxSharingWait limits that wait, so that slow requests do not hold up new operations.
 	maxSharingWait = 20 * time.Millisecond
 	maxSharedBytes = firstBatchBytes
@@ -21,8 +21,14 @@ const (
 //
 // An operation that fails is retried alone and on its own schedule, so it cannot delay the others.
 type sharer[T any] struct {
+	turns int // of each lane
+
 	mu    sync.Mutex
 	lanes map[string]*lane[T] // only those with a request
+}
+
+func newSharer[T any](turns int) *sharer[T] {
+	return &sharer[T]{turns: turns, lanes: map[string]*lane[T]{}}
 }
 
 // operation is a send or a settlement that may share a request.
@@ -36,7 +42,7 @@ type operation[T any] struct {
 type lane[T any] struct {
 	name     string
 	requests int               // those that wait for a turn or are in flight
-	turns    chan struct{}     // a semaphore with maxSharedRequests slots
+	turns    chan struct{}     // a semaphore
 	open     *sharedRequest[T] // the request that operations can still join, or nil
 }
 
@@ -95,10 +101,7 @@ func (s *sharer[T]) share(ctx context.Context, p *pace, o operation[T]) share {
 
 // beginLane gives the first turn of an idle lane to an operation, which then waits for nobody.
 func (s *sharer[T]) beginLane(name string) share {
-	l := &lane[T]{name: name, requests: 1, turns: make(chan struct{}, maxSharedRequests)}
-	if s.lanes == nil {
-		s.lanes = map[string]*lane[T]{}
-	}
+	l := &lane[T]{name: name, requests: 1, turns: make(chan struct{}, s.turns)}
 	s.lanes[name] = l
 	l.turns <- struct{}{}
 	return share{endTurn: func() { s.endRequest(l, true) }}

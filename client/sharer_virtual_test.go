@@ -12,16 +12,16 @@ import (
 
 // heldLane is a sharer whose turns are all taken, so that further settlements gather. Their requests go to a [fakeQueue].
 type heldLane struct {
-	sharer[Settle]
+	*sharer[Settle]
 	*fakeQueue
 	c     *Client
 	turns []share
 }
 
 func newHeldLane(t *testing.T) *heldLane {
-	l := &heldLane{fakeQueue: &fakeQueue{t: t, requests: make(chan settleRequest, 10)}}
+	l := &heldLane{sharer: newSharer[Settle](maxSettleRequests), fakeQueue: &fakeQueue{t: t, requests: make(chan settleRequest, 10)}}
 	l.c, _ = New(Config{Nodes: []string{"http://a.invalid"}, Transport: l.fakeQueue})
-	for range maxSharedRequests {
+	for range maxSettleRequests {
 		l.turns = append(l.turns, <-l.ack(t.Context(), "first"))
 	}
 	return l

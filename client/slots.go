@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"runtime"
 	"sync"
 	"time"
 )
@@ -14,29 +15,57 @@ const (
 	startWithin = 250 * time.Millisecond
 )
 
-// slots decides how many messages a consumer receives, and when each may start. Only one goroutine may wait on it.
+// maxReceives limits a consumer's concurrent receives. More would only make each batch smaller.
+const maxReceives = 4
+
+// slots decides how many messages a consumer receives, and when each may start.
 //
-// A message is held from its arrival until it is settled, and keeps a handler from its start until [slots.finish]. As long
-// as the cluster gives nothing ahead, a consumer holds at most one message for each handler.
+// A receive reserves idle handlers for its first messages, which therefore start at once. Any further ones wait for a
+// handler. A message keeps its handler until [slots.finish], and is held until it is settled. As long as the cluster
+// gives nothing ahead, a consumer holds at most one message for each handler.
 type slots struct {
 	handlers int
 	prefetch bool
 	batch    *batchLimit // starts at one message, whose download shows how many the link can carry
-	changed  chan struct{}
 
-	mu    sync.Mutex
-	idle  int
-	held  int
-	ahead int // how many messages may wait for a handler
-	// surplus is how many messages the latest response had ahead. As many may await their acks during the next receive.
-	surplus int
-	usual   time.Duration // a moving average of how long a message keeps its handler
+	// One goroutine begins the receives, and at most one other has messages that wait.
+	mayReceive, mayStart wakeup
+
+	mu       sync.Mutex
+	idle     int // the handlers that are neither busy nor reserved
+	held     int // includes the reservations
+	receives int
+	window   int  // how many receives may run at a time; it follows the supply of messages
+	limited  bool // whether the latest receive hit the rate limit
+
+	ahead      int           // how many messages may wait for a handler
+	usual      time.Duration // a moving average of how long a message keeps its handler
+	asksAhead  bool          // whether a receive in flight may bring messages ahead
+	hasWaiting bool
+	surplus    int // how many messages last came ahead; as many may await their acks during the next receive
 }
 
 func newSlots(handlers int, prefetch bool) *slots {
 	return &slots{
-		handlers: handlers, prefetch: prefetch, idle: handlers,
-		batch: newBatchLimit(1, 1, maxBatchItems), changed: make(chan struct{}, 1),
+		handlers: handlers, prefetch: prefetch, idle: handlers, window: 1,
+		batch: newBatchLimit(1, 1, maxBatchItems), mayReceive: make(wakeup, 1), mayStart: make(wakeup, 1),
+	}
+}
+
+// wakeup tells one goroutine to look again.
+type wakeup chan struct{}
+
+func (w wakeup) signal() {
+	select {
+	case w <- struct{}{}:
+	default:
+	}
+}
+
+func (w wakeup) await(ctx context.Context) {
+	select {
+	case <-w:
+	case <-ctx.Done():
 	}
 }
 
@@ -46,52 +75,82 @@ type demand struct {
 	ahead int // the messages that may follow them
 }
 
-// awaitDemand waits until the consumer can start a message. It returns the zero demand once ctx has ended.
+// awaitDemand waits until a receive may begin. It returns the zero demand once ctx has ended.
 func (s *slots) awaitDemand(ctx context.Context) demand {
 	for ctx.Err() == nil {
-		if d := s.demand(); d.count > 0 {
+		if d := s.beginReceive(); d.count > 0 {
 			return d
 		}
-		s.awaitChange(ctx)
+		s.mayReceive.await(ctx)
+		runtime.Gosched() // One request can ack several messages, so let all of them make room.
 	}
 	return demand{}
 }
 
-func (s *slots) demand() demand {
+// beginReceive reserves handlers for a receive. It returns the zero demand if none may begin.
+func (s *slots) beginReceive() demand {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.ahead == 0 {
+		s.surplus = 0
+	}
 	limit := s.batch.get()
-	count := min(s.idle, s.handlers+s.surplus-s.held, limit)
-	return demand{count: count, ahead: min(s.ahead, limit-count)}
+	d := demand{count: min(s.idle, s.handlers+s.surplus-s.held, limit)}
+	if d.count <= 0 || s.hasWaiting || s.receives >= s.window {
+		return demand{}
+	}
+	if !s.asksAhead {
+		d.ahead = min(s.ahead, limit-d.count)
+		s.asksAhead = d.ahead > 0
+	}
+	s.idle -= d.count
+	s.held += d.count
+	s.receives++
+	return d
 }
 
-func (s *slots) awaitChange(ctx context.Context) {
-	select {
-	case <-s.changed:
-	case <-ctx.Done():
+// endReceive records how many messages a receive has brought. If some came ahead, the caller must call
+// [slots.endWaiting] when it has started or given up the last.
+func (s *slots) endReceive(wanted demand, messages int, limited bool) {
+	defer s.mayReceive.signal()
+	defer s.mayStart.signal()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.idle += max(wanted.count-messages, 0)
+	s.held += messages - wanted.count
+	s.receives--
+	if wanted.ahead > 0 {
+		s.asksAhead = false
+		s.surplus = max(messages-wanted.count, 0)
+		s.hasWaiting = s.surplus > 0
+	}
+	switch {
+	case s.surplus > 0: // One receive keeps all handlers busy.
+		s.window = 1
+	case messages == 0:
+		s.window = max(s.window/2, 1)
+	case !s.limited: // Under a rate limit, getting a message does not show that a further receive would get any.
+		s.window = min(s.window+1, maxReceives)
+	}
+	s.limited = limited
+}
+
+// endWaiting records that no message waits any more. The prefetch starts over if the handlers have not kept up.
+func (s *slots) endWaiting(keptUp bool) {
+	defer s.mayReceive.signal()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.hasWaiting = false
+	if !keptUp {
+		s.ahead = 0
 	}
 }
 
-func (s *slots) signal() {
-	select {
-	case s.changed <- struct{}{}:
-	default:
-	}
-}
-
-// hold counts the messages that a receive has brought.
-func (s *slots) hold(wanted demand, messages int) {
+// holdsMoreThan reports whether the unsettled messages and the reservations exceed a number.
+func (s *slots) holdsMoreThan(own int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.held += messages
-	s.surplus = max(messages-wanted.count, 0)
-}
-
-// holdsAny reports whether a message is not settled yet.
-func (s *slots) holdsAny() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.held > 0
+	return s.held > own
 }
 
 // awaitHandler takes an idle handler, and reports false if ctx ends while there is none.
@@ -100,7 +159,7 @@ func (s *slots) awaitHandler(ctx context.Context) bool {
 		if ctx.Err() != nil {
 			return false
 		}
-		s.awaitChange(ctx)
+		s.mayStart.await(ctx)
 	}
 	return true
 }
@@ -115,13 +174,22 @@ func (s *slots) takeHandler() bool {
 	return true
 }
 
+// signalRoom wakes whoever can use a handler or a slot that has become free. The caller holds the lock.
+func (s *slots) signalRoom() {
+	if s.hasWaiting {
+		s.mayStart.signal()
+	} else {
+		s.mayReceive.signal()
+	}
+}
+
 // finish frees the handler that a message has kept for so long. Each message raises the prefetch by at most one, so
 // that a few quick ones among slow ones fetch little.
 func (s *slots) finish(took time.Duration) {
-	defer s.signal()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.idle++
+	s.signalRoom()
 	if !s.prefetch {
 		return
 	}
@@ -131,18 +199,10 @@ func (s *slots) finish(took time.Duration) {
 	s.ahead = min(s.ahead+1, s.handlers*eachFinishes, maxBatchItems)
 }
 
-// stopPrefetching records that the handlers have not kept up.
-func (s *slots) stopPrefetching() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.ahead = 0
-	s.surplus = 0
-}
-
 // settled records that the consumer has ended a message's lease.
 func (s *slots) settled() {
-	defer s.signal()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.held--
+	s.signalRoom()
 }

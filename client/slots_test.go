@@ -2,6 +2,7 @@ package client
 
 import (
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 )
@@ -19,33 +20,45 @@ func TestAConsumerHoldsOnlyWhatItsHandlersFinishSoon(t *testing.T) {
 		}
 		s := newSlots(handlers, prefetch)
 		s.batch.set(maxBatchItems)
-		var waiting, running, acking, mostWaiting int
+		var receives []demand
+		var waiting, running, acking, reserved, mostWaiting int
 		for range 5000 {
-			switch step := random.IntN(3); {
-			case step == 0 && waiting == 0:
-				d := s.demand()
-				if d.count <= 0 {
-					continue
+			switch step := random.IntN(4); {
+			case step == 0:
+				if d := s.beginReceive(); d.count > 0 {
+					receives = append(receives, d)
+					reserved += d.count
 				}
-				if d.count > handlers-running || d.count+d.ahead > maxBatchItems {
-					t.Fatalf("seed %d: with %d of %d handlers busy, the demand is %+v", seed, running, handlers, d)
-				}
-				waiting = d.count
+			case step == 1 && len(receives) > 0:
+				i := random.IntN(len(receives))
+				d := receives[i]
+				receives = slices.Delete(receives, i, i+1)
+				messages := d.count
 				if clusterGivesAhead {
-					waiting += d.ahead
+					messages += d.ahead
 				}
-				s.hold(d, waiting)
-			case step == 1 && running > 0:
+				messages = min(messages, random.IntN(4*messages))
+				s.endReceive(d, messages, false)
+				reserved -= d.count
+				running += min(messages, d.count)
+				waiting += max(messages-d.count, 0)
+			case step == 2 && running > 0:
 				s.finish(jobTime)
 				running--
 				acking++
-			case step == 2 && acking > 0:
+			case step == 3 && acking > 0:
 				s.settled()
 				acking--
 			}
 			for waiting > 0 && s.takeHandler() {
 				waiting--
 				running++
+				if waiting == 0 {
+					s.endWaiting(true)
+				}
+			}
+			if running+reserved > handlers {
+				t.Fatalf("seed %d: of %d handlers, %d are busy and %d reserved", seed, handlers, running, reserved)
 			}
 			mostWaiting = max(mostWaiting, waiting)
 			if held := waiting + running + acking; waiting > allowed || held > handlers+2*allowed {

@@ -1,6 +1,6 @@
 # Builds the image from the source, with nothing but Docker. "make image" builds the same image with this machine's Go.
 
-ARG GO_IMAGE=golang:1.26.12
+ARG GO_IMAGE=golang:1.27.5
 ARG SPOOLRAFT_IMAGE=source
 
 FROM ${GO_IMAGE} AS build

@@ -55,7 +55,7 @@ services:
     build:
       context: .
       args:
-        GO_IMAGE: "${GO_IMAGE:-golang:1.26.12}"
+        GO_IMAGE: "${GO_IMAGE:-golang:1.27.5}"
         SPOOLRAFT_IMAGE: "${SPOOLRAFT_IMAGE:-source}"
     environment:
       <<: *environment

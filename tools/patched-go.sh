@@ -5,7 +5,7 @@ set -euo pipefail
 go=${GO:-go}
 
 # The newest patch release of each supported Go. The default of GO_IMAGE names the first one too.
-patched=(go1.26.12 go1.27.5)
+patched=(go1.27.5)
 
 current=$("$go" env GOVERSION)
 toolchain=$("$go" env GOTOOLCHAIN)

@@ -17,9 +17,13 @@ jobs:
       - uses: actions/checkout@v5
         with: {fetch-depth: 0, persist-credentials: false} # The tests read the releases from the history.
       - uses: actions/setup-go@v6
-        with: {go-version: '1.26', check-latest: true}
+        with: {go-version: '1.27', check-latest: true}
       - uses: actions/setup-node@v6
-        with: {node-version: 20}
+        with: {node-version: 26}
+      - uses: actions/setup-python@v6
+        with: {python-version: '3.15'}
+      - uses: actions/setup-java@v5
+        with: {distribution: temurin, java-version: 25}
       - uses: mamba-org/setup-micromamba@v3
         with: {init-shell: none}
       - run: git config --system --add safe.directory "$PWD" && rustup component add clippy rustfmt

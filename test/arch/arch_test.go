@@ -248,7 +248,7 @@ func TestMachineIsPure(t *testing.T) {
 func TestClientHasNoDependencies(t *testing.T) {
 	project := t.TempDir()
 	copied := os.CopyFS(filepath.Join(project, "client"), os.DirFS("../../client"))
-	if err := errors.Join(copied, os.WriteFile(filepath.Join(project, "go.mod"), []byte("module shop\ngo 1.26.0\n"), 0o600)); err != nil {
+	if err := errors.Join(copied, os.WriteFile(filepath.Join(project, "go.mod"), []byte("module shop\ngo 1.27.0\n"), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	build := exec.Command("go", "build", "./...")

@@ -5,12 +5,11 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
 	"regexp"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"

@@ -73,8 +73,8 @@ func isTemporary(err error) bool {
 
 // public returns the error's text without the details that only an operator should see.
 func (e *StepError) public() string {
-	var transport *url.Error // the text of a url.Error names the server, which clients must not see
-	if errors.As(e.Err, &transport) {
+	// The text of a url.Error names the server, which clients must not see.
+	if _, ok := errors.AsType[*url.Error](e.Err); ok {
 		return "the server did not respond"
 	}
 	return e.Err.Error()

@@ -218,8 +218,7 @@ func (l *load) readBody(ctx context.Context, r *http.Response) ([]byte, error) {
 // withURL replaces the URL in an error with the second argument, which is the URL as it was configured.
 // This keeps secrets out of the error, because the configured URL has only references to them.
 func withURL(err error, text string) error {
-	var e *url.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*url.Error](err); ok {
 		e.URL = text
 	}
 	return err

@@ -445,8 +445,7 @@ func (k call) withJSON(v any) call {
 
 // reason describes a transport error, without the method and URL that net/http adds.
 func reason(err error) string {
-	var u *url.Error
-	if errors.As(err, &u) {
+	if u, ok := errors.AsType[*url.Error](err); ok {
 		err = u.Err
 	}
 	var timeout net.Error

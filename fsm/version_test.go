@@ -45,8 +45,7 @@ func TestLaterBatch(t *testing.T) {
 		"among the known": {2, byte(fsm.OpAdoptRules), byte(fsm.LastVersion), 0, 255},
 	} {
 		_, err := decodeCommands(c)
-		var later fsm.LaterError
-		if !errors.As(err, &later) {
+		if _, ok := errors.AsType[fsm.LaterError](err); !ok {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -125,8 +125,7 @@ func (c *request) checkDocument() (text string, p *problem) {
 			err = c.s.channels.Check(c.document, config)
 		}
 	}
-	var wrong *channel.ConfigError
-	if errors.As(err, &wrong) {
+	if wrong, ok := errors.AsType[*channel.ConfigError](err); ok {
 		return "", problemInvalidConfig(wrong)
 	}
 	if errors.Is(err, fsm.ErrNotApplied) || errors.Is(err, fsm.ErrClosed) {

@@ -150,8 +150,7 @@ func transferLeadership(c *request) *problem {
 
 // problemOfClusterError returns the response to a failed cluster change.
 func problemOfClusterError(err error) *problem {
-	var r *ClusterRefusal
-	if errors.As(err, &r) {
+	if r, ok := errors.AsType[*ClusterRefusal](err); ok {
 		return problemOfRefusal(r)
 	}
 	if p := problemOfError(err); p != problemUnconfirmed {

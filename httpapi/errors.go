@@ -142,8 +142,7 @@ var problemCrossOrigin = &problem{status: 403, kind: "cross_origin",
 func problemOfDelivery(err error) *problem {
 	var r *channel.Refusal
 	if !errors.As(err, &r) {
-		var p *problem
-		if errors.As(err, &p) { // One of this package's own checks failed.
+		if p, ok := errors.AsType[*problem](err); ok { // One of this package's own checks failed.
 			return p
 		}
 		return problemUnconfirmed

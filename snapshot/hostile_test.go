@@ -299,8 +299,7 @@ func TestHostileLengths(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			var err error
 			got := allocated(func() { _, err = Read(bytes.NewReader(c.data)) })
-			var damaged *DamagedError
-			if !errors.As(err, &damaged) {
+			if _, ok := errors.AsType[*DamagedError](err); !ok {
 				t.Errorf("error %v, want a DamagedError", err)
 			}
 			if got > c.bound {

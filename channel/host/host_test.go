@@ -172,8 +172,7 @@ func (r *rig) deliver(name, key string) error {
 }
 
 func (r *rig) kind(err error) string {
-	var refusal *channel.Refusal
-	if errors.As(err, &refusal) {
+	if refusal, ok := errors.AsType[*channel.Refusal](err); ok {
 		return refusal.Kind
 	}
 	return ""

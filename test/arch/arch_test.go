@@ -50,8 +50,7 @@ func list(t *testing.T) []*pkg {
 	testtier.NeverCache()
 	out, err := goList()
 	if err != nil {
-		var exit *exec.ExitError
-		if errors.As(err, &exit) {
+		if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 			t.Fatalf("go list: %v\n%s", err, exit.Stderr)
 		}
 		t.Fatal(err)

@@ -126,9 +126,7 @@ type producer struct {
 func (p *project) produce(name string) *producer {
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &producer{p: p, name: name, cancel: cancel, ids: map[string]string{}}
-	r.done.Add(1)
-	go func() {
-		defer r.done.Done()
+	r.done.Go(func() {
 		for n := 0; ctx.Err() == nil; n++ {
 			if err := r.send(ctx, fmt.Sprintf("%s-%d", name, n), n); err != nil {
 				r.mu.Lock()
@@ -137,7 +135,7 @@ func (p *project) produce(name string) *producer {
 				return
 			}
 		}
-	}()
+	})
 	p.t.Cleanup(func() { cancel(); r.done.Wait() })
 	return r
 }

@@ -239,14 +239,12 @@ func (m *Mesh) dial(id member.ID, lost bool) {
 	m.cfg.OnStatus(id, view)
 	m.Ping(l) // Measure the clock offset again. The measurement assumes equal delays in both directions, but the peer may have delayed the first pong to check this node.
 	m.cfg.Raft.NotifyChange()
-	m.wg.Add(1)
-	go func() {
-		defer m.wg.Done()
+	m.wg.Go(func() {
 		<-l.Done()
 		if m.cfg.Raft.IsPeer(id) {
 			m.Connect(id)
 		}
-	}()
+	})
 }
 
 // find tries the addresses of a member until it reaches a process that the [Checker] accepts as that

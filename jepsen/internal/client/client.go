@@ -161,8 +161,7 @@ func (c *Client) exchange(ctx context.Context, u string, o *history.Op, r reques
 
 // errorText returns the error's text without the method and URL that url.Error prepends.
 func errorText(err error) string {
-	var u *url.Error
-	if errors.As(err, &u) {
+	if u, ok := errors.AsType[*url.Error](err); ok {
 		err = u.Err
 	}
 	return err.Error()

@@ -55,8 +55,7 @@ func (a administration) Transfer(ctx context.Context, to string) (string, error)
 // refused converts a cluster.Refusal to the API's error type. It returns other errors
 // unchanged.
 func refused(err error) error {
-	var r *cluster.Refusal
-	if errors.As(err, &r) {
+	if r, ok := errors.AsType[*cluster.Refusal](err); ok {
 		return &httpapi.ClusterRefusal{Kind: string(r.Reason), Node: r.Node, Message: r.Text}
 	}
 	return err

@@ -312,8 +312,7 @@ func valueError(err error) string {
 	if errors.As(err, &bad) && errors.Unwrap(bad) != nil {
 		err = errors.Unwrap(bad)
 	}
-	var number *strconv.NumError
-	if errors.As(err, &number) {
+	if number, ok := errors.AsType[*strconv.NumError](err); ok {
 		return number.Err.Error()
 	}
 	return err.Error()

@@ -1,6 +1,6 @@
 module dapr
 
-go 1.26.3
+go 1.27.0
 
 require github.com/dapr/components-contrib v1.18.0
 

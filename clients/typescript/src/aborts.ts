@@ -22,7 +22,7 @@ export class Aborts {
   }
 
   get calledOff(): boolean {
-    return !this.#left && [...this.#members].some((member) => member.value.pace.aborted);
+    return !this.#left && this.#members.values().some((member) => member.value.pace.aborted);
   }
 
   readonly noteLeft = (): void => {

@@ -58,7 +58,7 @@ export function configure(options: ClientOptions): Config {
 }
 
 function parseNode(address: string): string {
-  const url = URL.canParse(address) ? new URL(address) : undefined;
+  const url = URL.parse(address);
   if (url?.username || url?.password) {
     throw new TypeError("An API address cannot carry a user name or password. Pass the API key as apiKey.");
   }

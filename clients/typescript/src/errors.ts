@@ -1,6 +1,6 @@
 // The class of a failed request's error says what became of the change.
 
-import { inspect, types } from "node:util";
+import { inspect } from "node:util";
 
 export interface ErrorFields {
   status?: number;
@@ -104,7 +104,7 @@ export function describe(error: unknown): string {
 }
 
 export function isError(value: unknown): value is Error {
-  return value instanceof Error || types.isNativeError(value);
+  return value instanceof Error || Error.isError(value);
 }
 
 function causeOf(error: unknown): unknown {

@@ -10,14 +10,10 @@ const verdicts = new WeakMap<object, boolean>();
 
 /** A wrapper may be older than this module and may copy the function's name, so only the source tells it apart. */
 function isWrapper(request: object): boolean {
-  let verdict = verdicts.get(request);
-  if (verdict === undefined) {
-    verdict = !/new ClientRequest\(|ReflectConstruct\(ClientRequest,/.test(Function.prototype.toString.call(request));
-    verdicts.set(request, verdict);
-  }
-  return verdict;
+  return !/new ClientRequest\(|ReflectConstruct\(ClientRequest,/.test(Function.prototype.toString.call(request));
 }
 
 export function httpIsInstrumented(): boolean {
-  return isWrapper(http.request) || isWrapper(https.request) || CHANNELS.some((each) => each.hasSubscribers);
+  const wrapped = (request: object) => verdicts.getOrInsertComputed(request, isWrapper);
+  return wrapped(http.request) || wrapped(https.request) || CHANNELS.some((each) => each.hasSubscribers);
 }

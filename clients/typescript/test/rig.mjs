@@ -94,15 +94,6 @@ export function startBlocking(t, { env }, options) {
   return child;
 }
 
-/** Returns a promise, and the function that resolves it. */
-export function gate() {
-  let open;
-  const opened = new Promise((resolve) => {
-    open = resolve;
-  });
-  return { open, opened };
-}
-
 /** Returns a function like Math.random, whose numbers follow from `seed`. */
 export function seeded(seed) {
   let count = 0;

@@ -5,7 +5,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import http from "node:http";
 import { test } from "node:test";
-import { forward, gate, proxy, scripted, seeded, until, withQueue } from "./rig.mjs";
+import { forward, proxy, scripted, seeded, until, withQueue } from "./rig.mjs";
 
 /** Returns a client whose sends pass through `meddle`, which gets their number and may respond in the node's place. */
 async function proxied(t, spool, meddle = () => {}, options = {}) {
@@ -155,11 +155,11 @@ test("a member that is aborted while its request waits for a ticket is not store
 test("a member that is aborted in flight is not retried, and leaves the others alone", async (t) => {
   const spool = await withQueue(t);
   const controller = new AbortController();
-  const held = gate();
+  const held = Promise.withResolvers();
   const meddle = async (count, _, response) => {
     if (count > 1) return;
     controller.abort("enough");
-    await held.opened;
+    await held.promise;
     response.destroy();
   };
   const { client } = await proxied(t, spool, meddle, { timeoutMs: 600_000 });
@@ -167,7 +167,7 @@ test("a member that is aborted in flight is not retried, and leaves the others a
   const aborted = client.send("q", "aborted", { signal: controller.signal });
   await assert.rejects(aborted, { name: "OutcomeUnknownError", cause: "enough" });
   client.close();
-  held.open();
+  held.resolve();
   await other;
   assert.deepEqual(await texts(spool), ["other"]);
 });
@@ -181,8 +181,8 @@ test("a request ends when all of its members are aborted", async (t) => {
 });
 
 test("requests that hang do not hold up later sends", async (t) => {
-  const held = gate();
-  const meddle = (count) => count <= 2 && held.opened;
+  const held = Promise.withResolvers();
+  const meddle = (count) => count <= 2 && held.promise;
   const { client, sends } = await proxied(t, await withQueue(t), meddle, { timeoutMs: 600_000 });
   const hanging = [];
   for (const count of [1, 2]) {
@@ -190,7 +190,7 @@ test("requests that hang do not hold up later sends", async (t) => {
     await until(() => sends.length === count);
   }
   await client.send("q", "passes");
-  held.open();
+  held.resolve();
   await Promise.all(hanging);
 });
 

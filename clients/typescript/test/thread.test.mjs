@@ -62,10 +62,8 @@ test("the thread has the application's defaults for TLS", async (t) => {
   const wrap = `const create = tls.createSecureContext;
     tls.createSecureContext = (options) => create({ ...options, ca: ${JSON.stringify(readFileSync(ca, "utf8"))} });`;
   await roundTrip(untrusting, { flags, setup: wrap });
-  if (tls.setDefaultCACertificates) {
-    const setup = `tls.setDefaultCACertificates([${JSON.stringify(readFileSync(ca, "utf8"))}]);`;
-    await roundTrip(untrusting, { flags, setup });
-  }
+  const setup = `tls.setDefaultCACertificates([${JSON.stringify(readFileSync(ca, "utf8"))}]);`;
+  await roundTrip(untrusting, { flags, setup });
   assert.deepEqual([...versions], ["TLSv1.2"]);
 });
 

@@ -7,14 +7,11 @@ import net from "node:net";
 import tls from "node:tls";
 import { isDeepStrictEqual } from "node:util";
 
-/** Node 20 lacks these functions, and has one set of CAs for all threads. */
-const trust: typeof tls & { getCACertificates?(): string[]; setDefaultCACertificates?(cas: string[]): void } = tls;
-
 /** A module may treat a connection that names its own CAs differently. */
 type AddedCAs = Record<"toDefault" | "toOwn", string[]>;
 
 export interface NetworkDefaults {
-  resultOrder?: ReturnType<typeof dns.getDefaultResultOrder>;
+  resultOrder: ReturnType<typeof dns.getDefaultResultOrder>;
   selectsFamily: boolean;
   familyTimeout: number;
   tls: Record<string, string>;
@@ -64,26 +61,26 @@ export function networkDefaults(nodes: readonly string[]): NetworkDefaults {
   const { DEFAULT_CIPHERS, DEFAULT_ECDH_CURVE, DEFAULT_MAX_VERSION, DEFAULT_MIN_VERSION } = tls;
   const usesTLS = nodes.some((node) => node.startsWith("https:"));
   return {
-    resultOrder: dns.getDefaultResultOrder?.(), // Node 20.0 lacks it.
+    resultOrder: dns.getDefaultResultOrder(),
     selectsFamily: net.getDefaultAutoSelectFamily(),
     familyTimeout: net.getDefaultAutoSelectFamilyAttemptTimeout(),
     tls: { DEFAULT_CIPHERS, DEFAULT_ECDH_CURVE, DEFAULT_MAX_VERSION, DEFAULT_MIN_VERSION },
-    cas: usesTLS ? trust.getCACertificates?.() : undefined,
+    cas: usesTLS ? tls.getCACertificates() : undefined,
     addedCAs: usesTLS ? { toDefault: addedCAs({}), toOwn: addedCAs({ ca: [] }) } : undefined,
     rejectUnauthorized: process.env.NODE_TLS_REJECT_UNAUTHORIZED ?? "1",
   };
 }
 
 export function adopt(defaults: NetworkDefaults): void {
-  if (defaults.resultOrder) dns.setDefaultResultOrder(defaults.resultOrder);
+  dns.setDefaultResultOrder(defaults.resultOrder);
   net.setDefaultAutoSelectFamily(defaults.selectsFamily);
   net.setDefaultAutoSelectFamilyAttemptTimeout(defaults.familyTimeout);
   for (const [name, value] of Object.entries(defaults.tls)) {
     if (Reflect.get(tls, name) !== value) Reflect.set(tls, name, value);
   }
   // The list omits the CAs of --use-openssl-ca, so setting an unchanged one would remove them.
-  if (defaults.cas && !isDeepStrictEqual(defaults.cas, trust.getCACertificates?.())) {
-    trust.setDefaultCACertificates?.(defaults.cas);
+  if (defaults.cas && !isDeepStrictEqual(defaults.cas, tls.getCACertificates())) {
+    tls.setDefaultCACertificates(defaults.cas);
   }
   if (defaults.addedCAs) addCAs(defaults.addedCAs);
   process.env.NODE_TLS_REJECT_UNAUTHORIZED = defaults.rejectUnauthorized;

@@ -142,9 +142,8 @@ export class Worker<P extends object = AnyPayloads, Q extends Name<P> = Name<P>>
     const { port1, port2 } = new MessageChannel();
     this.#port = port1;
     this.#slots = new Slots(this.#plan.concurrency, (offer, index) => this.#start(offer, index));
-    const done = new Promise<void>((resolve) => {
-      port1.on("message", (message: FromEngine) => (message.type === "done" ? resolve() : this.#onMessage(message)));
-    });
+    const { promise: done, resolve } = Promise.withResolvers<void>();
+    port1.on("message", (message: FromEngine) => (message.type === "done" ? resolve() : this.#onMessage(message)));
     await runEngine(this.#plan, port2, done, (error) => this.#report(error)).catch((error) => this.#fail(error));
     for (const { delivery } of this.#calls.values()) void delivery.leaseState.lose();
     port1.close();

@@ -117,8 +117,8 @@ manual) ## The manual's links, references, examples and runbooks
 alerts) ## The alerts and the dashboard, with Prometheus
   packages_of alerts | test_packages "$@" ;;
 python) ## The Python package
-  need python3 -- sh -c 'make -s python-env && cd clients/python &&
-    ../../tools/hide-tools.sh ../../out/python/venv/bin/python -B -m pytest -q -p no:cacheprovider --junitxml ../../out/test/python.xml "$@"' sh "$@" ;;
+  need python3 -- sh -c 'make -s python-env && cd clients/python && ../../tools/hide-tools.sh "$@"' sh \
+    "$PWD/out/python/venv/bin/python" -B -m pytest -q -p no:cacheprovider --junitxml ../../out/test/python.xml "$@" ;;
 typescript) ## The TypeScript package
   export SPOOLRAFT_BINARY=$PWD/out/test/spoolraft
   go run -exec cp ./cmd/spoolraft "$SPOOLRAFT_BINARY" # Unlike go build, go run caches the linked program.
@@ -249,25 +249,18 @@ fanout) ## 20,000 keyed publishes, with dropped responses and killed leaders
   long_test . ./test/applications -run TestEachQueueGetsEachPublishOnce -publishes 20000 -kills 10 "$@" ;;
 applications) ## 10,000 orders through an outbox and an inbox, 100,000 coalescing edits and 1,000 Django tasks, with faults
   long_test . ./test/applications -skip TestEachQueueGetsEachPublishOnce -parallel 1 "$@" ;;
-django) ## The task backend on Django 6, with Django's own task API and with the backport, on three databases
+django) ## The task backend, with Django's own task API and with the backport, on three databases
   export TEST_TIER=nightly
-  python=$(need python3.12) venv=$PWD/out/django
-  [ -n "$python" ] || exit 0
-  "$python" -m venv --clear "$venv"
-  cd clients/python
-  "$venv/bin/pip" install -q --disable-pip-version-check -r requirements-dev.txt
-  for version in 6.0.11 6.1.4; do
-    "$venv/bin/pip" install -q --disable-pip-version-check "Django==$version"
-    "$venv/bin/python" -B -m pytest -q -p no:cacheprovider tests/test_django.py "$@"
-    BACKPORT=1 "$venv/bin/python" -B -m pytest -q -p no:cacheprovider tests/test_django.py "$@"
-  done
+  set -- tests/test_django.py --junitxml ../../out/test/django.xml "$@"
+  tools/suites.sh python "$@"
+  BACKPORT=1 tools/suites.sh python "$@"
   ;;
 traces) ## One trace through Django, Python and TypeScript with the real SDKs, and the other examples of its guide
   mkdir -p out/traces
   cp clients/python/tests/traces_project/{package.json,requirements.txt} out/traces
   need python3 node npm -- sh -c 'make -s typescript && cd out/traces && npm install --silent --no-audit --ignore-scripts && python3 -m venv --clear venv &&
     venv/bin/pip install -q --disable-pip-version-check --no-compile -r requirements.txt -r ../../clients/python/requirements-dev.txt &&
-    cd ../../clients/python && ../../out/traces/venv/bin/python -B -m pytest -q -p no:cacheprovider tests/traces.py "$@"' sh "$@"
+    cd ../../clients/python && "$@"' sh "$PWD/out/traces/venv/bin/python" -B -m pytest -q -p no:cacheprovider tests/traces.py "$@"
   ;;
 django-outage) ## 5,000 web requests with Django's outbox, through kills and two minutes without a cluster
   tools/suites.sh python -s -o faulthandler_timeout=0 tests/outage.py "$@" ;;

@@ -48,8 +48,6 @@ var (
 
 	// Python is an interpreter that can create virtual environments.
 	Python = Tool{Name: "python3", Debian: "python3-venv", check: interpreter}
-	// Python312 is the oldest interpreter that runs Django 6.
-	Python312 = Tool{Name: "python3.12", conda: "python=3.12", check: interpreter}
 	// PostgreSQL is the server program. initdb and pg_ctl are in the same directory.
 	PostgreSQL = Tool{Name: "postgres", Debian: "postgresql", elsewhere: []string{"/usr/lib/postgresql/*/bin/postgres"}, check: filepath.EvalSymlinks}
 
@@ -83,7 +81,7 @@ var All = []Tool{
 	Cargo, Chromium, Curl, Dpkg, Java, JavaCompiler, Maven, Node, NPM, OpenSSL, Prometheus, Promtool, Redis, ShellCheck, SystemdAnalyze,
 	CgroupV1, CNIPlugins, Containerd, CoreDNS, CurrentCompose, IP, IPTables, Kubelet, NFT,
 	Etcd, Helm, KubeAPIServer, KubeControllerManager, Kubectl, OpenTofu, RabbitMQ, Rclone, SeaweedFS,
-	HAProxy, MariaDB, MkfsBtrfs, MkfsExt4, MkfsXFS, Nginx, Python, Python312, PostgreSQL, Docker, DockerCompose, FUSE, Mount, Unshare,
+	HAProxy, MariaDB, MkfsBtrfs, MkfsExt4, MkfsXFS, Nginx, Python, PostgreSQL, Docker, DockerCompose, FUSE, Mount, Unshare,
 }
 
 // output runs a program and returns its standard output.

@@ -1,4 +1,4 @@
-"""Runs the tests of django_project with the backport. "make test-django" runs them with Django 6, on more databases."""
+"""Runs the tests of django_project with Django's task API. "make test-django" adds the backport and more databases."""
 
 import json
 import os

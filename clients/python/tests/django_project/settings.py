@@ -1,12 +1,10 @@
-"""A small project with the outbox off. It uses the backport before Django 6, or if BACKPORT is set."""
+"""A small project with the outbox off. It uses the backport if BACKPORT is set."""
 
 import os
 from datetime import timedelta
 
-import django
-
 SECRET_KEY = "test"
-TASK_API = "django_tasks" if django.VERSION < (6, 0) or "BACKPORT" in os.environ else "django.tasks"
+TASK_API = "django_tasks" if "BACKPORT" in os.environ else "django.tasks"
 INSTALLED_APPS = ["spoolraft.django", "shop", *(["django_tasks"] if TASK_API == "django_tasks" else [])]
 DATABASES = {alias: {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:"} for alias in ("default", "other")}
 TASKS = {

@@ -2,10 +2,7 @@
 
 import os
 
-import django
-
 SECRET_KEY, ALLOWED_HOSTS, ROOT_URLCONF = "test", ["127.0.0.1"], "shop"
-TASK_API = "django_tasks" if django.VERSION < (6, 0) else "django.tasks"
 INSTALLED_APPS = ["spoolraft.django"]
 DATABASES = {
     "default": {

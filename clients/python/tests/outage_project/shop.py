@@ -1,13 +1,9 @@
 """Each order enqueues a task, and every fifth is rolled back."""
 
-import importlib
-
-from django.conf import settings
 from django.db import connection, transaction
 from django.http import HttpRequest, HttpResponse
+from django.tasks import task
 from django.urls import path
-
-api = importlib.import_module(settings.TASK_API)
 
 
 def insert(table: str, number: int) -> None:
@@ -15,7 +11,7 @@ def insert(table: str, number: int) -> None:
         cursor.execute(f"INSERT INTO {table} VALUES (%s)", [number])
 
 
-@api.task
+@task
 def bill(number: int) -> None:
     insert("runs", number)
 

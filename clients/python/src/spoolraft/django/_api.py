@@ -3,11 +3,10 @@
 import importlib
 from typing import Any
 
-import django
 from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
 
-_uses_backport = django.VERSION < (6, 0) or any(app.split(".")[0] == "django_tasks" for app in settings.INSTALLED_APPS)
+_uses_backport = any(app.split(".")[0] == "django_tasks" for app in settings.INSTALLED_APPS)
 _package = "django_tasks" if _uses_backport else "django.tasks"
 
 try:

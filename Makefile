@@ -96,7 +96,7 @@ compare: ## Compare with NATS JetStream, RabbitMQ and Kafka; ARGS=-help lists th
 	@CGO_ENABLED=0 $(GO) -C test/compare build -o ../../out/compare/ . github.com/nats-io/nats-server/v2
 	@out/compare/compare -spoolraft out/compare/spoolraft -nats out/compare/nats-server -rabbitmq "$$($(NEED) rabbitmq-server)" $(ARGS)
 
-docs: $(SITE)/venv/installed tools/site/node_modules/.package-lock.json ## Build the manual's site in out/docs/site; needs Python 3.11 and Node
+docs: $(SITE)/venv/installed tools/site/node_modules/.package-lock.json ## Build the manual's site in out/docs/site; needs Python and Node
 	@rm -rf $(SITE)/pages $(SITE)/site && cp tools/site/zensical.toml $(SITE)
 	$(PYTHON) tools/site/prepare.py $(SITE)/pages
 	$(SITE)/venv/bin/zensical build --clean --config-file $(SITE)/zensical.toml

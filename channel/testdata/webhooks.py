@@ -8,7 +8,7 @@ and a signature that is not valid makes the script fail.
 
 import json
 import sys
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from slack_sdk.signature import SignatureVerifier
 from standardwebhooks.webhooks import Webhook
@@ -17,7 +17,7 @@ from standardwebhooks.webhooks import Webhook
 def slack(action: str, secret: str, body: str, headers: dict[str, str]) -> dict[str, str]:
     verifier = SignatureVerifier(secret)
     if action == "sign":
-        timestamp = str(int(datetime.now(timezone.utc).timestamp()))
+        timestamp = str(int(datetime.now(UTC).timestamp()))
         signature = verifier.generate_signature(timestamp=timestamp, body=body)
         return {"x-slack-request-timestamp": timestamp, "x-slack-signature": str(signature)}
     if not verifier.is_valid_request(body, headers):
@@ -28,7 +28,7 @@ def slack(action: str, secret: str, body: str, headers: dict[str, str]) -> dict[
 def standard(action: str, secret: str, body: str, headers: dict[str, str]) -> dict[str, str]:
     webhook = Webhook(secret)
     if action == "sign":
-        now = datetime.now(timezone.utc)
+        now = datetime.now(UTC)
         return {
             "webhook-id": "msg_1",
             "webhook-timestamp": str(int(now.timestamp())),

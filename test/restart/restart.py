@@ -16,7 +16,7 @@ import sys
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 QUEUE = "/v1/spools/default/queues/backlog"
@@ -64,7 +64,7 @@ def item(kind: str, number: int, dice: random.Random) -> dict[str, object]:
     """Return a keyed message of 256 bytes, or a short one with the options of all kinds up to the given one."""
     if kind == "keyed":
         return {"payload": "x" * 256, "dedupString": str(number)}
-    due = datetime.now(timezone.utc) + timedelta(days=dice.uniform(1, 365))
+    due = datetime.now(UTC) + timedelta(days=dice.uniform(1, 365))
     fields = [("payload", f"remind {number}"), ("priority", 5), ("deliverAt", due.isoformat()), ("group", f"g{number}")]
     return dict(fields[: KINDS.index(kind)])
 

@@ -1,7 +1,5 @@
 """A real cluster of this checkout, and a scripted server for what it never does."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import os

@@ -1,7 +1,5 @@
 """TLS contexts, handshakes that fail, and connections that go silent."""
 
-from __future__ import annotations
-
 import contextlib
 import shutil
 import socket

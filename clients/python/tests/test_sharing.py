@@ -1,7 +1,5 @@
 """Concurrent sends that share requests."""
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import random

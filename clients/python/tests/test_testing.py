@@ -6,7 +6,7 @@ import secrets
 import subprocess
 import sys
 from collections.abc import Iterator
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import conftest
@@ -162,7 +162,7 @@ def test_drain_returns_after_the_dead_letters_have_moved(own: Spool) -> None:
 
 
 def test_a_message_for_later_can_be_seen_and_run(own: Spool) -> None:
-    due = datetime.now(timezone.utc).replace(microsecond=0) + timedelta(days=30)
+    due = datetime.now(UTC).replace(microsecond=0) + timedelta(days=30)
     own.client.send("q", "reminder", deliver_at=due, priority=3)
     assert own.drain("q", lambda _: None) == []
     assert [(m.state, m.visible_at, m.priority) for m in own.sent("q")] == [("delayed", due, 3)]

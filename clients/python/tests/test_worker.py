@@ -35,7 +35,7 @@ def test_the_queues_backoff_applies_unless_the_worker_has_one(
     spool.client.update_queue("q", retryBackoff={"initialSeconds": 3600, "maxSeconds": 3600})
     run_once(spool, broken, backoff=backoff)
     [message] = spool.messages()
-    created, visible = (datetime.fromisoformat(message[name][:-1]) for name in ("createdAt", "visibleAt"))
+    created, visible = (datetime.fromisoformat(message[name]) for name in ("createdAt", "visibleAt"))
     assert at_least <= (visible - created).total_seconds() < below
     assert message["reason"] == "KeyError: 'customer'"
 
@@ -57,7 +57,7 @@ def test_a_broken_backoff_function_leaves_the_queues_backoff(
     spool.client.update_queue("q", retryBackoff={"initialSeconds": 3600, "maxSeconds": 3600})
     run_once(spool, explode, backoff=backoff)
     [message] = spool.messages()
-    created, visible = (datetime.fromisoformat(message[name][:-1]) for name in ("createdAt", "visibleAt"))
+    created, visible = (datetime.fromisoformat(message[name]) for name in ("createdAt", "visibleAt"))
     assert (visible - created).total_seconds() >= 1800 and message["reason"] == "Unprintable"
 
 

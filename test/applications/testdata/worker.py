@@ -34,7 +34,7 @@ def strikes(fault: str, order: str, percent: int) -> bool:
 class Dying(psycopg.Cursor):
     """Kills the process between a charge and its commit."""
 
-    def execute(self, query: str, params: list[str], **options: object) -> "Dying":
+    def execute(self, query: str, params: list[str], **options: object) -> Dying:
         super().execute(query, params, **options)
         if "INTO charges" in query and strikes("kill-before-commit", params[0], 20):
             os.kill(os.getpid(), signal.SIGKILL)

@@ -1,7 +1,5 @@
 """The client for asyncio programs. It runs the requests of a Client in threads, so both follow the same rules."""
 
-from __future__ import annotations
-
 import asyncio
 import contextvars
 import functools
@@ -11,7 +9,7 @@ import threading
 import time
 from collections.abc import Callable, Coroutine, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
-from typing import Any, Concatenate, ParamSpec, TypeVar
+from typing import Any, Concatenate
 
 from ._client import Client, _end
 from ._errors import Error, Unavailable
@@ -22,13 +20,10 @@ from ._shared_send import SharedSend, fits_shared_request
 from ._threads import start_thread
 from ._transport import caller_gone
 
-P = ParamSpec("P")
-T = TypeVar("T")
-
 MAX_THREADS = 64  # further calls wait for their turn; receives do not count
 
 
-def _in_thread(
+def _in_thread[**P, T](
     method: Callable[Concatenate[Client, P], T],
 ) -> Callable[Concatenate[AsyncClient, P], Coroutine[Any, Any, T]]:
     @functools.wraps(method)
@@ -47,7 +42,7 @@ def _in_thread(
     return call
 
 
-def _declared_as(
+def _declared_as[**P, T](
     method: Callable[Concatenate[Client, P], T], coroutine: Callable[..., Coroutine[Any, Any, T]]
 ) -> Callable[Concatenate[AsyncClient, P], Coroutine[Any, Any, T]]:
     return functools.wraps(method)(coroutine)
@@ -116,7 +111,7 @@ class AsyncClient:
     send = _declared_as(Client.send, _send)
     _send_in_thread = _in_thread(Client._send)
 
-    async def _run(self, function: Callable[[], T], end: float, late: Error) -> T:
+    async def _run[T](self, function: Callable[[], T], end: float, late: Error) -> T:
         """Calls a function in a thread. It raises `late` if there is none before `end`."""
         gone = threading.Event()
 

@@ -1,7 +1,5 @@
 """Batches: splitting them into requests, and retrying single items."""
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Callable, Sequence

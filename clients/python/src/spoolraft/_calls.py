@@ -3,8 +3,6 @@
 The rules are those of docs/reference/http-calls.md.
 """
 
-from __future__ import annotations
-
 import math
 import secrets
 import time

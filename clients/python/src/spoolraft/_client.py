@@ -1,7 +1,5 @@
 """The client."""
 
-from __future__ import annotations
-
 import contextlib
 import math
 import os
@@ -10,7 +8,7 @@ import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime
-from typing import Any, Literal, TypeVar
+from typing import Any, Literal
 
 import urllib3
 
@@ -32,8 +30,6 @@ from ._middleware import Middleware, Sending, check_middleware, send_through
 from ._requests import MAX_PAGE, Destination, Page, Requests, fits_headers, flag, size_of
 from ._shared_send import fits_shared_request, send_or_share
 from ._transport import TICK, History, Pace, Request, Transport
-
-T = TypeVar("T")
 
 ABANDON_FOR = 1.0  # limits the cleanup after an interrupted receive
 
@@ -99,7 +95,7 @@ class Client:
         """Closes idle connections and ends idle threads."""
         self._transport.close()
 
-    def _call(self, request: Request[T], end: float) -> T:
+    def _call[T](self, request: Request[T], end: float) -> T:
         return self._transport.call(request, Pace(self._transport, end=end))
 
     def create_queue(
@@ -488,7 +484,7 @@ class Client:
                         self._abandon_briefly(queue, key)
                     raise
                 wait = max(wait_end - time.monotonic(), 0)
-            except (KeyboardInterrupt, SystemExit):
+            except KeyboardInterrupt, SystemExit:
                 self._abandon_briefly(queue, key)
                 raise
 
@@ -541,7 +537,7 @@ class Client:
     def _settle(self, settlement: Settlement, timeout: float | None) -> None:
         self._end_lease(settlement.delivery, self._requests.settle(settlement), timeout)
 
-    def _end_lease(self, delivery: Delivery, request: Request[T], timeout: float | None) -> T:
+    def _end_lease[T](self, delivery: Delivery, request: Request[T], timeout: float | None) -> T:
         state = delivery._state
         try:
             with state.settling():

@@ -4,8 +4,6 @@ Django keeps one connection per thread, and applies CONN_MAX_AGE or replaces a b
 These functions do nothing unless the application has loaded Django.
 """
 
-from __future__ import annotations
-
 import contextlib
 import importlib
 import sys

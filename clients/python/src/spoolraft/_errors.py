@@ -1,7 +1,5 @@
 """Exceptions. The class of a failed request's error says what became of the change."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

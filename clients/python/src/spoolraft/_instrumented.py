@@ -1,7 +1,5 @@
 """Recognizes an HTTP layer that may add something of the caller's context, such as its trace, to a request."""
 
-from __future__ import annotations
-
 import http.client
 from types import FunctionType
 

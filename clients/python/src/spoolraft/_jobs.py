@@ -4,8 +4,6 @@ Each message is a generator that yields whenever it must wait, so it needs no th
 when it is woken, and all of them once per TICK. That thread makes no request and runs none of the application's code.
 """
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import random

@@ -7,8 +7,6 @@ The shortcut is separate from failover. Retries, reads and long polls stay with 
 follower notices within seconds that its leader hangs, while a long poll at that leader would not.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """Renewals of leases: while their messages arrive, and while a worker processes them."""
 
-from __future__ import annotations
-
 import contextlib
 import math
 import threading

@@ -1,7 +1,5 @@
 """Transfers that last as long as they make progress, and batch sizes that fit the link."""
 
-from __future__ import annotations
-
 import contextvars
 import functools
 import math

@@ -1,7 +1,5 @@
 """Reports of failures. Both functions run the application's code, so they contain whatever it raises."""
 
-from __future__ import annotations
-
 import contextlib
 import logging
 

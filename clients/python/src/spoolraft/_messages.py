@@ -1,7 +1,5 @@
 """The values that a client sends and returns, and their JSON forms."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json
@@ -9,7 +7,7 @@ import math
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import Any, Literal
 
 from ._errors import Cancelled, Permanent
@@ -243,7 +241,7 @@ def truncate_reason(reason: str | None) -> str | None:
 
 
 def parse_time(text: str) -> datetime:
-    return datetime.fromisoformat(text.replace("Z", "+00:00"))
+    return datetime.fromisoformat(text)
 
 
 def parse_optional_time(text: str | None) -> datetime | None:
@@ -252,7 +250,7 @@ def parse_optional_time(text: str | None) -> datetime | None:
 
 def format_optional_time(time: datetime | None) -> str | None:
     """Uses UTC, because RFC 3339 cannot hold every offset that Python can."""
-    return time.astimezone(timezone.utc).isoformat() if time else None
+    return time.astimezone(UTC).isoformat() if time else None
 
 
 def encode_message(m: Message) -> Json:

@@ -1,7 +1,5 @@
 """Middleware consists of context managers, so it can neither repeat nor skip what it surrounds."""
 
-from __future__ import annotations
-
 import functools
 import inspect
 from collections.abc import Callable, Iterable, Sequence

@@ -1,13 +1,11 @@
 """The requests of the HTTP API, and how to read their responses."""
 
-from __future__ import annotations
-
 import json
 import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
-from typing import Any, Literal, NamedTuple, TypeVar
+from typing import Any, Literal, NamedTuple
 from urllib.parse import quote, unquote
 
 from ._batch import Outcomes, read_outcomes
@@ -33,7 +31,6 @@ from ._messages import (
 from ._state import LeaseState
 from ._transport import Failure, Request, Response
 
-T = TypeVar("T")
 Page = tuple[list[Json], str | None]  # the items, and the cursor of the next page if there is one
 
 MAX_ATTRIBUTES_HEADER = 2048
@@ -153,7 +150,7 @@ class Requests:
     def inspect(self, handle: str) -> Request[Inspected]:
         return replace(self._with_handle("inspect", handle, _read_inspected), read_only=True)
 
-    def _with_handle(self, route: str, handle: str, read: Callable[[Response], T]) -> Request[T]:
+    def _with_handle[T](self, route: str, handle: str, read: Callable[[Response], T]) -> Request[T]:
         if not isinstance(handle, str):
             raise TypeError(f"the handle must be a str, not {type(handle).__name__}; get one with handles=True")
         return Request("POST", f"{self._spool}/{route}", read, headers={"Spooler-Handle": handle})
@@ -290,7 +287,7 @@ def _resource(method: str, path: str, settings: Json | None) -> Request[Json]:
     return Request(method, path, _read_resource, headers=headers, body=body, idempotent=method == "GET")
 
 
-def _repeatable(request: Request[T]) -> Request[T]:
+def _repeatable[T](request: Request[T]) -> Request[T]:
     return replace(request, query={"repeatable": "true"})
 
 

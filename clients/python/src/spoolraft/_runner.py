@@ -1,7 +1,5 @@
 """Runs the application's functions where the worker can cancel or abandon them."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import contextvars

@@ -1,7 +1,5 @@
 """The result of a send, which an error of a batch also carries."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 

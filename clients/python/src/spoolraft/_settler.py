@@ -1,13 +1,10 @@
 """Lets a worker's concurrent settlements share requests."""
 
-from __future__ import annotations
-
 import contextlib
 import math
 import time
 from collections.abc import Callable, Generator, Iterator, Sequence
 from dataclasses import replace
-from typing import TypeVar
 
 from ._batch import Outcomes
 from ._client import Client
@@ -18,8 +15,6 @@ from ._sharer import Member, Sharer
 from ._threads import Pool, Task
 from ._transport import Failure, History, Pace, Request, is_retryable
 from ._untraced import untraced
-
-T = TypeVar("T")
 
 MAX_LINGER = 0.002  # limits the wait for the other quick handlers of a receive
 MAX_THREADS = 8  # limits the requests in flight, however slow they are
@@ -37,7 +32,7 @@ def may_be_from_gateway(e: Error) -> bool:
     return not is_temporary(e) and not e.kind and e.status > 400
 
 
-def _in_place(request: Request[T]) -> Request[T]:
+def _in_place[T](request: Request[T]) -> Request[T]:
     """Asks the cluster to put released messages back where they were, instead of behind the backlog."""
     return replace(request, headers={**request.headers, "Prefer": "keep-place"})
 

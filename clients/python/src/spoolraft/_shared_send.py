@@ -1,7 +1,5 @@
 """A send whose first attempt may share a request. It is retried alone, under the name of that request."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import threading

@@ -1,7 +1,5 @@
 """Lets concurrent calls share requests. DESIGN.md has the rules and their reasons."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import functools
@@ -9,7 +7,7 @@ import threading
 import time
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 from ._threads import Pool, Task
 
@@ -30,9 +28,7 @@ class Member:
     group: Group | None = None
 
 
-T = TypeVar("T")
-M = TypeVar("M", bound=Member)
-Carry = Callable[[Sequence[M]], None]  # makes one request, and stores an outcome in each member
+type Carry[M: Member] = Callable[[Sequence[M]], None]  # makes one request, and stores an outcome in each member
 
 
 class Group:
@@ -75,7 +71,7 @@ class Sharer:
         self._lock = threading.Lock()
         self._lanes: defaultdict[str, _Lane] = defaultdict(_Lane)
 
-    def join(self, key: str, members: Iterable[M], carry: Carry[M], max_weight: float) -> None:
+    def join[M: Member](self, key: str, members: Iterable[M], carry: Carry[M], max_weight: float) -> None:
         """Adds members to the next request of a lane. It blocks only if the system has no threads left."""
         stranded = []
         with self._lock:
@@ -94,7 +90,7 @@ class Sharer:
         lane = self._lanes.get(key) or _Lane()
         return lane.gathering is not None or not lane.has_room
 
-    def alone(self, key: str, make_request: Callable[[], T]) -> T:
+    def alone[T](self, key: str, make_request: Callable[[], T]) -> T:
         """Counts a request in the caller's own thread as in flight."""
         try:
             with self._lock:
@@ -129,7 +125,7 @@ class Sharer:
             self._pool = self._new_pool()
         closing.close()
 
-    def _add(self, key: str, member: M, carry: Carry[M], max_weight: float) -> None:
+    def _add[M: Member](self, key: str, member: M, carry: Carry[M], max_weight: float) -> None:
         group = self._lanes[key].gathering
         if group is None or not group.fits(member):
             group = self._begin_group(key, carry, max_weight)
@@ -139,7 +135,7 @@ class Sharer:
         if member.has_caller:
             group.waiting.add(member)
 
-    def _begin_group(self, key: str, carry: Carry[M], max_weight: float) -> Group:
+    def _begin_group[M: Member](self, key: str, carry: Carry[M], max_weight: float) -> Group:
         """The group gets its thread before anyone can join it, so an interrupt here strands nobody."""
         lane, group = self._lanes[key], Group(max_weight)
         if lane.gathering:  # it is full
@@ -150,7 +146,7 @@ class Sharer:
         lane.gathering = group
         return group
 
-    def _carry(self, key: str, group: Group, carry: Carry[M]) -> None:
+    def _carry[M: Member](self, key: str, group: Group, carry: Carry[M]) -> None:
         group.may_leave.wait(group.leaves_by - time.monotonic())
         with self._lock:
             group.has_left = True

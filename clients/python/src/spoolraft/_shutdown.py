@@ -1,7 +1,5 @@
 """The stages of a worker's shutdown."""
 
-from __future__ import annotations
-
 import math
 import time
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The signals that stop a worker, and their handling in forked children."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import signal

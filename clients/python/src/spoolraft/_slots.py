@@ -1,24 +1,19 @@
 """How many messages a worker may hold, and which of them starts next. DESIGN.md has the reasons for the rules."""
 
-from __future__ import annotations
-
 import math
 import threading
 import time
 from collections import deque
 from collections.abc import Sequence
-from typing import Generic, TypeVar
 
 from ._sharer import MAX_ITEMS
-
-J = TypeVar("J")
 
 HORIZON = 0.05  # a worker fetches ahead what its handlers usually finish in this time
 START_WITHIN = 0.25  # a message that has waited longer for a handler goes back to its queue
 SMOOTHING = 1 / 16  # the weight of the latest job in the usual time
 
 
-class Slots(Generic[J]):
+class Slots[J]:
     """Counts a worker's jobs. Any thread may call the methods.
 
     A job arrives by `add`. If it must wait, it leaves the buffer by `start` or `give_up`. A started job frees its

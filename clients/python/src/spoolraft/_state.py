@@ -1,7 +1,5 @@
 """What this process knows about a lease."""
 
-from __future__ import annotations
-
 import contextlib
 import math
 import threading

@@ -1,7 +1,5 @@
 """Finds and starts the server that all tests of a process share."""
 
-from __future__ import annotations
-
 import atexit
 import contextlib
 import functools

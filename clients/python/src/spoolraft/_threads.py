@@ -1,7 +1,5 @@
 """Daemon threads, which cannot keep the process alive if a handler or a request is abandoned."""
 
-from __future__ import annotations
-
 import math
 import threading
 import time

@@ -1,7 +1,5 @@
 """The TLS context that all clients share, and the recognition of a failed handshake."""
 
-from __future__ import annotations
-
 import functools
 import os
 import ssl

@@ -1,7 +1,5 @@
 """Single attempts at a request, failover between nodes, and the rules for retries."""
 
-from __future__ import annotations
-
 import contextlib
 import copy
 import json
@@ -15,7 +13,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextvars import ContextVar
 from dataclasses import dataclass, field, replace
 from http import HTTPStatus
-from typing import Any, Generic, TypeVar
+from typing import Any
 from urllib.parse import urlencode, urlsplit
 
 import urllib3
@@ -29,8 +27,6 @@ from ._messages import without_none
 from ._sharer import Sharer
 from ._tls import in_handshake, shared_context
 from ._untraced import UNSAMPLED, is_untraced
-
-T = TypeVar("T")
 
 CONNECT_TIMEOUT = 3.0  # short, because another node may be reachable
 READY_TIMEOUT = 1.0
@@ -69,7 +65,7 @@ class Response:
 
 
 @dataclass
-class Request(Generic[T]):
+class Request[T]:
     """Change a copy. The class is not frozen only because that makes its constructor slow."""
 
     method: str
@@ -186,7 +182,7 @@ class Pace:
     def over(self) -> bool:
         return time.monotonic() > self._last_start()
 
-    def buffered_for(self, request: Request[T]) -> float:
+    def buffered_for[T](self, request: Request[T]) -> float:
         """Returns how long the body of the next attempt may wait in buffers."""
         limit = min(len(request.body or b"") / SLOWEST_LINK, MAX_BUFFERED)
         if self.attempts == 1 and request.idempotent and self._transport.retry_for >= 4 * self.timeout:
@@ -334,12 +330,12 @@ class Transport:
             self.pool.connection_pool_kw["ssl_context"] = shared_context()
             self._trust_check = time.monotonic() + TRUST_FOR
 
-    def call(self, request: Request[T], pace: Pace | None = None, history: History | None = None) -> T:
+    def call[T](self, request: Request[T], pace: Pace | None = None, history: History | None = None) -> T:
         """Makes a request, and retries it if that may help and cannot make it take effect twice."""
         with self.send_call(stores=request.stores, keyed=request.idempotent) as send:
             return self.persist(request, pace or Pace(self), send, history=history)
 
-    def persist(
+    def persist[T](
         self,
         request: Request[T],
         pace: Pace,
@@ -379,7 +375,7 @@ class Transport:
         if send:
             self._sessions.end(send)
 
-    def attempt(
+    def attempt[T](
         self, request: Request[T], pace: Pace, send: SendCall | None = None, positions: Sequence[int] = ()
     ) -> T:
         """Makes one attempt, for the messages at `positions` if it is part of a call. It raises only Failure."""
@@ -414,7 +410,7 @@ class Transport:
                 self._sessions.set_ticket("")  # the send goes ahead, because a proxy may forward only some paths
         return self._sessions.ticket
 
-    def _attempt(self, request: Request[T], pace: Pace) -> T:
+    def _attempt[T](self, request: Request[T], pace: Pace) -> T:
         self._check_fork()
         if pace.end <= time.monotonic():
             raise Failure(Unavailable("The call ran out of time before this request was sent."), final=True)
@@ -481,7 +477,7 @@ class Transport:
         response = self._probe(node, min(self.timeout, SHORTCUT_TIMEOUT))
         return response is not None and response.status == 200 and response.headers.get(LEADER_HEADER) == "true"
 
-    def _exchange(self, node: str, request: Request[T], timeout: float, pace: Pace) -> Response:
+    def _exchange[T](self, node: str, request: Request[T], timeout: float, pace: Pace) -> Response:
         self._check_trust()
         query = request.query and urlencode(without_none(request.query))
         headers = urllib3.HTTPHeaderDict(self.pool.headers or None)
@@ -531,7 +527,7 @@ class Transport:
             raise Failure(error) from None
         return Response(response.status, response.headers, body, began)
 
-    def _read(self, request: Request[T], response: Response) -> T:
+    def _read[T](self, request: Request[T], response: Response) -> T:
         status, change = response.status, request.is_change
         retry_after = _retry_after(response.headers)
         succeeded = 200 <= status <= 299
@@ -542,7 +538,7 @@ class Transport:
                 return request.read(response)
             if status >= 400 and (status != 503 or retry_after):  # gateways send 503 too, but without Retry-After
                 raise Failure(error_of(status, response.json(), retry_after, change=change))
-        except (LookupError, TypeError, ValueError):
+        except LookupError, TypeError, ValueError:
             pass
         if succeeded and response.may_be_cut:  # an error needs only its status, but a result needs the missing part
             lost = OutcomeUnknown if change else Unavailable

@@ -1,7 +1,5 @@
 """Keeps a worker's own requests out of traces, whatever instruments the process."""
 
-from __future__ import annotations
-
 import contextlib
 import sys
 from collections.abc import Iterator

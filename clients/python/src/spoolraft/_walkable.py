@@ -1,7 +1,5 @@
 """Support for tools that read every attribute of an object, such as `Mock(spec=...)` and `inspect.getmembers`."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 

@@ -1,7 +1,5 @@
 """The worker: receives messages, runs a handler for each, and settles them."""
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import inspect

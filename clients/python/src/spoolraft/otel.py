@@ -1,7 +1,5 @@
 """Spans for sends and handlers, by OpenTelemetry's messaging conventions. It needs the package opentelemetry-api."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Tests an application against a real server. pytest provides a Spool as the fixture `spool`."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import inspect

@@ -1,7 +1,5 @@
 """The task backend: it sends tasks, runs them for a worker, and reads their results."""
 
-from __future__ import annotations
-
 import bisect
 import contextlib
 import importlib
@@ -12,7 +10,7 @@ import re
 import socket
 import uuid
 from collections.abc import Iterator, Mapping, Sequence
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from typing import TYPE_CHECKING, Any, NoReturn
 
 import django.conf
@@ -360,7 +358,7 @@ class Backend(BaseTaskBackend):
         raise Permanent(describe(error)) from error
 
     def _status_message(self, record: Record) -> Message:
-        removal = datetime.now(timezone.utc) + self._keep_results
+        removal = datetime.now(UTC) + self._keep_results
         return Message(record.encode(), dedup_key=uuid.uuid4().hex, group=record.id, deliver_at=removal)
 
     def get_result(self, result_id: str) -> Any:

@@ -2,11 +2,12 @@
 
 import asyncio
 import contextlib
+import inspect
 import os
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from asgiref.sync import SyncToAsync, async_to_sync, iscoroutinefunction
+from asgiref.sync import SyncToAsync, async_to_sync
 
 from .._log import describe, warn
 from .._messages import Delivery
@@ -29,7 +30,7 @@ def call(task: Any, args: Sequence[Any], kwargs: Mapping[str, Any], delivery: De
         running.cancel()
         return await running
 
-    if not iscoroutinefunction(task.func):
+    if not inspect.iscoroutinefunction(task.func):
         return task.call(*args, **kwargs)
     with _under_a_lasting_loop() if shares_loop else _explaining_loop_errors(task):
         return async_to_sync(until_cancelled)()

@@ -1,7 +1,5 @@
 """Logs the tasks that the cluster gave up on, of which no handler learns."""
 
-from __future__ import annotations
-
 import logging
 import threading
 from collections.abc import Sequence
@@ -107,7 +105,7 @@ class DeadLetterLog:
         try:
             record = Record.decode(self._client.inspect(letter["handle"], timeout=TIMEOUT))
             subject = f"task {record.id} ({record.task})"
-        except (Error, Permanent, KeyError):  # it has been redriven meanwhile, is no task, or cannot be read
+        except Error, Permanent, KeyError:  # it has been redriven meanwhile, is no task, or cannot be read
             subject = f"message {letter['id']}"
         cause = ": ".join(filter(None, [CAUSES[origin["failedBy"]], origin.get("reason")]))
         warn("%s: it is a dead letter in %s, because %s", subject, target, cause, level=logging.ERROR)

@@ -1,7 +1,5 @@
 """The HTTP probes of spoolraft_work."""
 
-from __future__ import annotations
-
 import contextlib
 import socket
 from collections.abc import Iterator, Sequence

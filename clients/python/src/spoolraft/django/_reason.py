@@ -1,7 +1,5 @@
 """Adds the file and line of an error to a failure reason, which is too short for a traceback."""
 
-from __future__ import annotations
-
 import sys
 import traceback
 from pathlib import PurePath

@@ -1,7 +1,5 @@
 """The JSON form of a task. A task's message and its status record both have it."""
 
-from __future__ import annotations
-
 import json
 import traceback
 from dataclasses import dataclass, field, fields

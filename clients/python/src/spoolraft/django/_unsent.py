@@ -3,8 +3,6 @@
 A web server kills a process that waits too long, so a thread logs the tasks while their send is still being retried.
 """
 
-from __future__ import annotations
-
 import atexit
 import contextlib
 import logging

@@ -1,7 +1,5 @@
 """What spoolraft_work runs: a worker for each queue, the outbox's relays, and the log of dead letters."""
 
-from __future__ import annotations
-
 import functools
 import math
 import threading

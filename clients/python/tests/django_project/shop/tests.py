@@ -14,7 +14,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from signal import SIGTERM
 from typing import Any
 from unittest import mock
@@ -199,7 +199,7 @@ class BackendTest(SpoolTest):
         assert [attempt.delivery.data["args"][0] for attempt in self.drain()] == [p for b in bands[::-1] for p in b]
 
     def test_run_after_may_be_past_or_distant(self) -> None:
-        distant = datetime.now(timezone.utc).replace(microsecond=0) + timedelta(days=400)
+        distant = datetime.now(UTC).replace(microsecond=0) + timedelta(days=400)
         past, later = (echo.using(run_after=time).enqueue() for time in (distant - timedelta(days=500), distant))
         self.drain()
         assert (refreshed(past).status, refreshed(later).status) == ("SUCCESSFUL", "READY")
@@ -541,7 +541,7 @@ class WorkTest(SpoolTest):
         failed = tasks.fragile.enqueue()
         client.send("default", {"id": "0" * 32, "task": "shop.tasks.old", "args": [], "kwargs": {}, "queue": "default"})
         client.send("default", "text")
-        later = echo.using(run_after=datetime.now(timezone.utc) + timedelta(days=1)).enqueue()
+        later = echo.using(run_after=datetime.now(UTC) + timedelta(days=1)).enqueue()
         chained = tasks.chain.enqueue()
         with self.logged() as lines, self.assertLogs(settings.TASK_API):
             self.work("--batch")

@@ -1,7 +1,5 @@
 """The table of the outbox."""
 
-from __future__ import annotations
-
 import functools
 import json
 import time

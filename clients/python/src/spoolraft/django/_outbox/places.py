@@ -4,15 +4,13 @@ Routers and search paths can depend on the current request or tenant. A relay ha
 new thread, as a relay would.
 """
 
-from __future__ import annotations
-
 import contextlib
 import contextvars
 import functools
 import itertools
 from collections.abc import Callable, Collection, Iterable
 from concurrent.futures import Future
-from typing import Any, TypeVar
+from typing import Any
 
 from django.apps import apps
 from django.conf import settings
@@ -21,8 +19,6 @@ from django.db import DatabaseError, connections, router
 from django.db.migrations.recorder import MigrationRecorder
 
 from ..._threads import start_thread
-
-T = TypeVar("T")
 
 TABLE = "spoolraft_outbox"
 FIND_TABLES = """
@@ -37,11 +33,11 @@ class MissingOutbox(ImproperlyConfigured):
     """The project has not installed the app, or has not created its table."""
 
 
-def _outside_request(function: Callable[[], T]) -> T:
+def _outside_request[T](function: Callable[[], T]) -> T:
     return _in_thread(function, contextvars.Context())
 
 
-def even_in_async_code(function: Callable[[], T]) -> T:
+def even_in_async_code[T](function: Callable[[], T]) -> T:
     """Calls a function that begins with a query. Django allows none in the thread of an event loop."""
     try:
         return function()
@@ -49,7 +45,7 @@ def even_in_async_code(function: Callable[[], T]) -> T:
         return _in_thread(function, contextvars.copy_context())
 
 
-def _in_thread(function: Callable[[], T], context: contextvars.Context) -> T:
+def _in_thread[T](function: Callable[[], T], context: contextvars.Context) -> T:
     result: Future[T] = Future()
 
     def run() -> None:

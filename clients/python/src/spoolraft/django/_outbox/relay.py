@@ -1,7 +1,5 @@
 """The worker's side of the outbox: it sends the rows that their own processes could not."""
 
-from __future__ import annotations
-
 import logging
 import math
 import threading

@@ -1,7 +1,5 @@
 """The application's side of the outbox: it adds a task's rows, and makes one brief attempt after the commit."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import math

@@ -1,7 +1,5 @@
 """The command that shows and changes the unsent tasks of the outbox."""
 
-from __future__ import annotations
-
 import time
 from argparse import ArgumentParser
 from typing import Any

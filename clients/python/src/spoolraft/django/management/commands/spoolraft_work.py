@@ -1,7 +1,5 @@
 """The command that runs a project's tasks."""
 
-from __future__ import annotations
-
 import contextlib
 import copy
 from argparse import ArgumentParser

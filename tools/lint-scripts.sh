@@ -16,7 +16,7 @@ shellcheck=$(go run ./internal/testtool/need shellcheck)
 
 git grep --untracked -nIE '^#!.*[/ ](ba)?sh( |$)' | sed -n 's/:1:#!.*//p' | xargs -t "$shellcheck"
 git ls-files -co --exclude-standard '*.js' '*.[cm]js' '*.ts' |
-  grep -vFx "$unlinted" | xargs -t npx --yes @biomejs/biome@2.6.11 ci --error-on-warnings
+  grep -vFx "$unlinted" | xargs -t npx --yes @biomejs/biome@2.6.13 ci --error-on-warnings
 # "make lint" type-checks the console modules that ask for it.
 missing=$(git grep --untracked -L '^// @ts-check$' -- 'console/files/*.js' | grep -vFx "$untyped" || true)
 [ -z "$missing" ] || {

@@ -75,7 +75,7 @@ export class Batch<T> {
       }),
     );
     let outage: SpoolraftError | undefined;
-    for (let start = 0; start < items.length && !outage; ) {
+    for (let start = 0; start < items.length && !outage;) {
       const part = fitting(this.transport, items.slice(start, start + MAX_ITEMS), this.transport.batchBytes.size);
       start += part.length;
       for (const [position, item] of part.entries()) item.position = position;

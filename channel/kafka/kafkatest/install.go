@@ -17,7 +17,7 @@ import (
 var pom []byte
 
 const (
-	version = "4.1.0"
+	version = "4.4.0"
 	// installTimeout bounds a download of 100 MB.
 	installTimeout = 5 * time.Minute
 )
@@ -69,7 +69,7 @@ func download(work string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), installTimeout)
 	defer cancel()
 	get := exec.CommandContext(ctx, maven, "-q", "-B", "-f", project, "-Dkafka="+version,
-		"org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies", "-DoutputDirectory="+filepath.Join(work, "packages"))
+		"org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies", "-DoutputDirectory="+filepath.Join(work, "packages"))
 	get.Env = testtool.Unhidden()
 	if out, err := get.CombinedOutput(); err != nil {
 		return fmt.Errorf("%w\n%s", err, out[:min(len(out), 2_000)])

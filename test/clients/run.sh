@@ -43,7 +43,7 @@ mkdir -p "$out/program"
 cp package.json package-lock.json life.ts "$out/program"
 cp -r "$out/typescript" "$out/program/generated"
 install npm --prefix "$out/program" ci
-(cd "$out/program" && node_modules/.bin/tsc --target es2022 --module commonjs --lib es2022,dom --strict life.ts)
+(cd "$out/program" && node_modules/.bin/tsc --target es2026 --module nodenext --lib es2026,dom --strict life.ts)
 
 (cd "$root" && go run -exec cp ./cmd/spoolraft "$out/spoolraft")
 "$out/spoolraft" dev --listen 127.0.0.1:0 </dev/null >"$out/node.log" 2>&1 &

@@ -27,7 +27,7 @@ UNSEARCHED = "---\nsearch:\n  exclude: true\n---\n"
 
 # A comment may contain code blocks, and a code block may contain comments, so whichever starts first counts.
 BLOCK = re.compile(r"^(<!--.*?-->\n| *```.*?^ *```\n)", re.MULTILINE | re.DOTALL)
-FENCE = re.compile(r"```(\w*)(?: file=(\S+)| compose| systemd)?\n")
+FENCE = re.compile(r"```(\w*)(?: file=(\S+)| cluster| compose| systemd)?\n")
 LINK = re.compile(r"`[^`\n]*`|\]\(([^)\s:#]+)(#[^)\s]*)?\)")
 
 

@@ -18,7 +18,7 @@ var pom []byte
 
 const (
 	version = "4.4.0"
-	// installTimeout bounds a download of 100 MB.
+	// installTimeout bounds a download of 43 MB.
 	installTimeout = 5 * time.Minute
 )
 

@@ -1,12 +1,19 @@
 // OpenTelemetry's SDK with its HTTP instrumentation, and without resource detectors.
 
+const { context, propagation, trace } = require("@opentelemetry/api");
+const { AsyncLocalStorageContextManager } = require("@opentelemetry/context-async-hooks");
+const { W3CTraceContextPropagator } = require("@opentelemetry/core");
 const { OTLPTraceExporter } = require("@opentelemetry/exporter-trace-otlp-http");
 const { HttpInstrumentation } = require("@opentelemetry/instrumentation-http");
 const { resourceFromAttributes } = require("@opentelemetry/resources");
-const { NodeTracerProvider, SimpleSpanProcessor } = require("@opentelemetry/sdk-trace-node");
+const { SimpleSpanProcessor, TracerProvider } = require("@opentelemetry/sdk-trace");
 
-new NodeTracerProvider({
-  resource: resourceFromAttributes({ "service.name": "mailer" }),
-  spanProcessors: [new SimpleSpanProcessor(new OTLPTraceExporter())],
-}).register();
+context.setGlobalContextManager(new AsyncLocalStorageContextManager());
+propagation.setGlobalPropagator(new W3CTraceContextPropagator());
+trace.setGlobalTracerProvider(
+  new TracerProvider({
+    resource: resourceFromAttributes({ "service.name": "mailer" }),
+    spanProcessors: [new SimpleSpanProcessor({ exporter: new OTLPTraceExporter() })],
+  }),
+);
 new HttpInstrumentation();

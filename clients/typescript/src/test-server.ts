@@ -46,7 +46,7 @@ function start(): Promise<string> {
       const address = /http:\/\/127\.0\.0\.1:\d+(?=.*\n)/.exec(output);
       if (!address) return;
       server.unref();
-      for (const pipe of server.stdio) (pipe as Socket).unref();
+      for (const pipe of server.stdio) (pipe as Socket).unref?.(); // In Bun, stdin lacks it.
       resolve(address[0]);
     });
   });

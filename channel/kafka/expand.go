@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -97,16 +98,24 @@ func (i *ingress) expand(at place, offset int64, part kmsg.FetchResponseTopicPar
 		KeepControlRecords: true, // The position must move past the end of a transaction.
 	}
 	decoded, next := kgo.ProcessFetchPartition(options, &part, m, m.count)
-	if large, ok := errors.AsType[*kgo.ErrDecompressTooLarge](decoded.Err); ok {
-		return expansion{err: &oversizedError{large.Offset, large.NextOffset - 1, limit}}
-	}
-	if len(decoded.Records) == 0 && decoded.Err != nil && !errors.Is(decoded.Err, errEnough) {
-		return expansion{err: fmt.Errorf("the batch at offset %d cannot be decoded: %w", offset, decoded.Err)}
+	// The records before a bad batch are delivered first. A later expansion then begins at that batch, and reports it.
+	failed := decoded.Err != nil && !errors.Is(decoded.Err, errEnough)
+	if failed && len(decoded.Records) == 0 {
+		return expansion{err: batchError(decoded.Err, offset, limit)}
 	}
 	return expansion{
 		held: held{records: decoded.Records, bytes: max(length+m.expanded, sizeOf(decoded.Records...))}, next: next,
 		fetchBytes: max(m.fetched*want/max(m.fetched+m.expanded, 1), headers[0].size*5/4),
 	}
+}
+
+// batchError says why the batch at an offset cannot be expanded.
+func batchError(err error, offset, limit int64) error {
+	if large, ok := errors.AsType[*kgo.ErrDecompressTooLarge](err); ok {
+		return &oversizedError{large.Offset, large.NextOffset - 1, limit}
+	}
+	// The library wraps the cause in advice for its own callers.
+	return fmt.Errorf("the batch at offset %d cannot be decoded: %w", offset, cmp.Or(errors.Unwrap(err), err))
 }
 
 var errEnough = errors.New("enough batches are expanded")

@@ -3,6 +3,7 @@ package fsm_test
 import (
 	"bytes"
 	"errors"
+	"math"
 	"reflect"
 	"slices"
 	"strconv"
@@ -32,6 +33,7 @@ type subject struct {
 	catchUpLimit int  // 0 for the default
 	receiveLimit int  // 0 for the default; with any other, a receive may deliver less than the model's
 	callsLimit   int  // 0 for the default
+	wholePieces  bool // if set, each piece of a job does as much as the model's
 	quiet        bool // if set, the test takes no images (point-in-time copies) of the machine
 	wired        bool // if set, all commands and results are encoded and decoded
 	lean         int  // if positive, [moveOut] moves payloads to files after each batch, with lean as nth
@@ -67,6 +69,7 @@ func (s *subject) applyPatiently(t *rapid.T, index uint64, b fsm.Batch) []fsm.Re
 	var results []fsm.Result
 	for attempts := 0; len(results) < len(b.Commands); attempts++ {
 		next := b.Commands[len(results):][:1]
+		fsm.SetCatchUpLimit(s.m, s.catchUpLimitFor(next[0].Op))
 		if r := s.m.Apply(index, fsm.Batch{NowMs: b.NowMs, Commands: next})[0]; r.Code != fsm.CodeCatchingUp {
 			if r.Spool != nil && next[0].Op == fsm.OpUpdateSpool { // The response to a raise still counts the overdue messages.
 				r.Spool = &s.m.ImageAt(0).Read(fsm.Query{Kind: fsm.QuerySpool, Spool: r.Spool.Name}).Spools[0]
@@ -78,6 +81,15 @@ func (s *subject) applyPatiently(t *rapid.T, index uint64, b fsm.Batch) []fsm.Re
 		}
 	}
 	return results
+}
+
+// catchUpLimitFor lifts the limit for a piece of a job that must be whole. A piece ends early where a restart of retention
+// exceeds the limit, and leaves the rest to the next one. The model has no such limit.
+func (s *subject) catchUpLimitFor(op fsm.Op) int {
+	if s.wholePieces && op == fsm.OpWork {
+		return math.MaxInt32
+	}
+	return s.catchUpLimit
 }
 
 // apply applies a batch and returns its results. If s.wired is set, both are encoded and
@@ -160,6 +172,7 @@ func newTrial(t *rapid.T) *trial {
 	r.subjects = []*subject{r.main, r.twin, newSubject("machine that never sweeps", noSweep), newSubject("machine that hardly sweeps", -3)}
 	slow := r.subjects[2]
 	slow.catchUpLimit = oneOf(t, "catch-up limit", 0, 1, 1, 2)
+	slow.wholePieces = true
 	slow.take(slow.m)
 	lean := newSubject("machine with payloads elsewhere", 0)
 	lean.lean = oneOf(t, "lean", 2, 1000)

@@ -196,7 +196,7 @@ func TestFaultsTestNamesEachMistake(t *testing.T) {
 		{"", "--case unavailable --attempt-timeout 1ms --hang-after 4s", "left-out", ""},
 		{"one-key", "", "lost", "a key of its own"},
 		{"changes-payload", "", "changed", "differs from its line"},
-		{"-batch", "--case 409", "left-out", ""},
+		{"-batch", "--case 409", "passed", ""},
 		{"", "--case leader", "left-out", ""},
 	} {
 		t.Run(tt.producer+" "+tt.flags, func(t *testing.T) {

@@ -260,6 +260,8 @@ func (op operation) costlyBody(t *testing.T) string {
 		body = longSchedule
 	case "putConnector": // The example names a server.
 		body = `{"type":"cache","backend":"raft"}`
+	case "getChannelLosses": // The example's queue does not exist.
+		body = `{"steps":[{"enqueue":{"queue":"q0"}}]}`
 	case "updateSpool": // The example would lift the quotas.
 		body = `{"maxQueues":2000}`
 	case "updateQueue", "updateTopic": // The examples would change what later requests get.

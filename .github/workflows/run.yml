@@ -24,6 +24,8 @@ jobs:
         with: {python-version: '3.15'}
       - uses: actions/setup-java@v5
         with: {distribution: temurin, java-version: 25}
+      - uses: stCarolas/setup-maven@v5
+        with: {maven-version: 3.10.3}
       - uses: mamba-org/setup-micromamba@v3
         with: {init-shell: none}
       - run: git config --system --add safe.directory "$PWD" && rustup component add clippy rustfmt

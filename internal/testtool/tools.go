@@ -9,7 +9,7 @@ import (
 
 // These are the tools that tests use. Add each new tool to [All] as well.
 var (
-	Cargo          = Tool{Name: "cargo", advice: "install Rust 1.94 or later, for example with: rustup default stable"}
+	Cargo          = Tool{Name: "cargo", advice: "install Rust 1.100 or later, for example with: rustup default stable"}
 	Chromium       = Tool{Name: "chromium-headless-shell", Debian: "chromium-headless-shell", elsewhere: []string{"chromium", "chromium-browser", "google-chrome"}}
 	CNIPlugins     = Tool{Name: "host-local", Debian: "containernetworking-plugins", elsewhere: []string{"/usr/lib/cni/host-local"}}
 	Containerd     = Tool{Name: "containerd", Debian: "containerd"}
@@ -17,16 +17,16 @@ var (
 	Curl           = Tool{Name: "curl", Debian: "curl", quick: true}
 	Dpkg           = Tool{Name: "dpkg", advice: "run on Debian"}
 	HAProxy        = Tool{Name: "haproxy", Debian: "haproxy", elsewhere: []string{"/usr/sbin/haproxy"}}
-	Java           = Tool{Name: "java", Debian: "default-jre-headless", check: succeeds("-version")}
-	JavaCompiler   = Tool{Name: "javac", Debian: "default-jdk-headless", check: succeeds("-version")}
+	Java           = Tool{Name: "java", check: succeeds("-version"), advice: "install Java 25 or later"}
+	JavaCompiler   = Tool{Name: "javac", check: succeeds("-version"), advice: "install a JDK of Java 25 or later"}
 	MariaDB        = Tool{Name: "mariadbd", Debian: "mariadb-server-core", elsewhere: []string{"/usr/sbin/mariadbd"}}
-	Maven          = Tool{Name: "mvn", Debian: "maven"}
+	Maven          = Tool{Name: "mvn", advice: "install Maven 3.10 or later"}
 	MkfsBtrfs      = Tool{Name: "mkfs.btrfs", Debian: "btrfs-progs", elsewhere: []string{"/sbin/mkfs.btrfs"}}
 	MkfsExt4       = Tool{Name: "mkfs.ext4", Debian: "e2fsprogs", elsewhere: []string{"/sbin/mkfs.ext4"}}
 	MkfsXFS        = Tool{Name: "mkfs.xfs", Debian: "xfsprogs", elsewhere: []string{"/sbin/mkfs.xfs"}}
 	Nginx          = Tool{Name: "nginx", Debian: "nginx", elsewhere: []string{"/usr/sbin/nginx"}}
-	Node           = Tool{Name: "node", Debian: "nodejs"}
-	NPM            = Tool{Name: "npm", Debian: "npm"}
+	Node           = Tool{Name: "node", advice: "install Node 26 or later"}
+	NPM            = Tool{Name: "npm", advice: "install Node 26 or later, which includes npm"}
 	OpenSSL        = Tool{Name: "openssl", Debian: "openssl"}
 	Prometheus     = Tool{Name: "prometheus", Debian: "prometheus"}
 	Promtool       = Tool{Name: "promtool", Debian: "prometheus"}
@@ -47,7 +47,7 @@ var (
 	SeaweedFS             = Tool{Name: "weed", conda: "seaweedfs"}
 
 	// Python is an interpreter that can create virtual environments.
-	Python = Tool{Name: "python3", Debian: "python3-venv", check: interpreter}
+	Python = Tool{Name: "python3", check: interpreter, advice: "install Python 3.15 or later, with its module venv"}
 	// PostgreSQL is the server program. initdb and pg_ctl are in the same directory.
 	PostgreSQL = Tool{Name: "postgres", Debian: "postgresql", elsewhere: []string{"/usr/lib/postgresql/*/bin/postgres"}, check: filepath.EvalSymlinks}
 

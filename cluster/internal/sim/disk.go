@@ -83,13 +83,17 @@ func (f *file) WriteAt(b []byte, offset int64) (int, error) {
 	return n, err
 }
 
+// errEnded keeps the goroutines of an ended process from acting on an fsync that never completed.
+var errEnded = errors.New("the process has ended")
+
 func (f *file) Sync() error {
 	d := f.disk
 	covered := slices.DeleteFunc(d.pageCache(), func(w *write) bool { return w.file != f.name || w.failed })
 	defer d.occupy()()
 	d.process.emit(eventWrite)
-	if d.process.awaitDisk(); !d.process.alive() {
-		return nil
+	d.process.awaitDisk()
+	if !d.process.alive() {
+		return errEnded
 	}
 	if err := d.process.machine.conditions().fsyncError; err != nil && len(covered) > 0 {
 		d.fail(covered)

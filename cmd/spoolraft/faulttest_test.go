@@ -180,6 +180,7 @@ func TestFaultsTestNamesEachMistake(t *testing.T) {
 		{"-timeout 1s cancelled-means-not-stored", "--case delay-after", "repeated", "cancelled attempt"},
 		{"hangs", "--case reset --attempt-timeout 1ms --hang-after 5s", "hung", "neither stores anything nor exits"},
 		{"-batch ignores-items", "--case items", "lost", "check each item"},
+		{"-batch ignores-items", "--case 409", "lost", ""},
 		{"-batch ignores-items", "--case unavailable --topic", "lost", "failed items"},
 		{"4xx-is-final", "--case 429", "lost", "A 429 is skipped"},
 		{"4xx-is-final", "--case suspended", "lost", "skipped silently"},
@@ -196,7 +197,6 @@ func TestFaultsTestNamesEachMistake(t *testing.T) {
 		{"", "--case unavailable --attempt-timeout 1ms --hang-after 4s", "left-out", ""},
 		{"one-key", "", "lost", "a key of its own"},
 		{"changes-payload", "", "changed", "differs from its line"},
-		{"-batch", "--case 409", "passed", ""},
 		{"", "--case leader", "left-out", ""},
 	} {
 		t.Run(tt.producer+" "+tt.flags, func(t *testing.T) {

@@ -386,7 +386,7 @@ var ServerBugs = []Bug{{
 }, {
 	Name: "release-counts-a-retry", Breaks: "a release counts as a retry",
 	Run: "--workload lifecycle --time 6s --rate 150 --seed 1", Checkers: []string{"leases"},
-	Edits: []Edit{{"fsm/settle.go", "x.returned(m.nowMs+int64(c.DelaySeconds)*1000)", "func() message { if BUG { return q.retried(x, m.nowMs+int64(c.DelaySeconds)*1000, FailedByNack) }; return OLD }()"}},
+	Edits: []Edit{{"fsm/settle.go", "x.returned(q.releasedAtMs(&x, c, m.nowMs))", "func() message { if BUG { return q.retried(x, q.releasedAtMs(&x, c, m.nowMs), FailedByNack) }; return OLD }()"}},
 }, {
 	Name: "removal-leaves-half-of-the-voters", Breaks: "a voter is removed although only half of the others are running",
 	Rules: []string{"service"},

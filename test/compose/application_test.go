@@ -3,6 +3,7 @@
 package compose
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -70,16 +71,13 @@ func TestTwoApplications(t *testing.T) {
 	}
 }
 
-// TestUpgradeOfTheFile starts the file of the latest release, and applies the one for applications with the manual's command.
+// TestUpgradeOfTheFile starts the file and the image of the latest release, and applies the one for applications with the manual's command.
 func TestUpgradeOfTheFile(t *testing.T) {
 	compose := testtool.Need(t, testtool.CurrentCompose)
 	p := newProject(t)
 	p.compose = []string{compose}
 	p.mustRun("make", "image", "IMAGE="+p.name+":test")
-	released := filepath.Join(p.dir, "released.yml")
-	if err := os.WriteFile(released, []byte(releases.Latest().File(t, "docker-compose.yml")), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	released := p.releasedFile()
 	p.dir, p.env = p.root, append(p.env, "COMPOSE_FILE=docker-compose.app.yml")
 	cli := func(line string) string {
 		return p.run(strings.Fields("exec -T n1 /spoolraft " + line + " --key dev")...)
@@ -95,4 +93,18 @@ func TestUpgradeOfTheFile(t *testing.T) {
 			t.Errorf("received %q", got)
 		}
 	}
+}
+
+// releasedFile builds the image of the latest release, and returns the path of that release's Compose file, which runs it.
+func (p *project) releasedFile() string {
+	p.t.Helper()
+	release, source, image := releases.Latest(), p.t.TempDir(), p.name+":released"
+	file := strings.ReplaceAll(release.File(p.t, "docker-compose.yml"), "${SPOOLRAFT_IMAGE:-spoolraft:latest}", image)
+	path := filepath.Join(p.dir, "released.yml")
+	if err := errors.Join(releases.Unpack(release.Commit, source), os.WriteFile(path, []byte(file), 0o600)); err != nil {
+		p.t.Fatal(err)
+	}
+	p.mustRun("make", "-C", source, "image", "IMAGE="+image)
+	p.t.Cleanup(func() { p.mustRun("docker", "rmi", "--force", image) })
+	return path
 }

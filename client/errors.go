@@ -49,6 +49,7 @@ const (
 	InvalidSignature     Kind = "invalid_signature"
 	InvalidToken         Kind = "invalid_token"
 	JobExists            Kind = "job_exists"
+	JobRunning           Kind = "job_running"
 	JobLimit             Kind = "job_limit"
 	JobNotFound          Kind = "job_not_found"
 	NodeFull             Kind = "node_full"

@@ -83,6 +83,8 @@ const (
 	CodeNotDelayed  Code = 61 // the message to run now is leased or has failed
 
 	CodeCallForgotten Code = 62 // the machine cannot tell whether an earlier attempt of the [Call] was stored; this one was not
+
+	CodeJobRunning Code = 63 // a purge for all tenants would overtake a running move or recovery
 )
 
 // Changed reports whether the command changed anything. It is false for a duplicate.

@@ -4,7 +4,13 @@ import "slices"
 
 // Bounds of jobs.
 const (
-	MaxJobs = 32 // MaxJobs is how many jobs a queue remembers. Beyond that, a new job replaces the oldest ended job.
+	// MaxJobs is how many jobs a queue can hold, and so how many can run.
+	MaxJobs = 1_000
+	// usualJobs is the number of jobs from which a new one replaces old ended jobs. Before log version
+	// [PromptPurges], it is also the most.
+	usualJobs = 32
+	// jobMemoryMs is how long an ended job is not yet old, so that its client can read the result.
+	jobMemoryMs = 600_000
 
 	// MaxJobPerSecond is the highest rate limit, in messages per second, of a job that moves messages to
 	// another queue.
@@ -177,12 +183,20 @@ func (j *Job) takes(x message) bool {
 
 func (j *Job) end(as JobStatus, nowMs int64) { j.Status, j.EndedAtMs = as, nowMs }
 
-// jobs holds a queue's jobs in the order in which they were opened. The list is replaced, never
-// modified.
+// jobs holds a queue's jobs in the order in which they were opened.
 type jobs struct {
 	all     []Job
 	running int    // the number of running jobs
 	content uint64 // sum of the jobs' digests
+
+	purges map[string][]int // the indexes of the running purges by [Job.Tenant]; replaced, never modified
+}
+
+// fork returns a copy that can change while s stays as it is.
+func (s *jobs) fork() jobs {
+	c := *s
+	c.all = slices.Clone(s.all)
+	return c
 }
 
 func (s *jobs) find(id string) int {
@@ -195,36 +209,50 @@ func (s *jobs) next() int {
 }
 
 func (s *jobs) add(j Job) {
-	s.all = append(slices.Clip(s.all), j)
+	s.all = append(s.all, j)
 	s.content += j.digest()
 	if j.Status == JobRunning {
 		s.running++
+		s.indexPurges()
 	}
 }
 
 // update replaces the running job at index i.
 func (s *jobs) update(i int, j Job) {
 	s.content += j.digest() - s.all[i].digest()
-	s.all = slices.Clone(s.all)
 	s.all[i] = j
 	if j.Status != JobRunning {
 		s.running--
+		s.indexPurges()
 	}
 }
 
-// makeRoom forgets the oldest ended job if the list is full. It reports false if all jobs are
-// running.
-func (s *jobs) makeRoom() bool {
-	if len(s.all) < MaxJobs {
-		return true
+// maxJobs returns how many jobs the queue can hold.
+func (q *queue) maxJobs() int {
+	if q.rules < PromptPurges {
+		return usualJobs
 	}
-	i := slices.IndexFunc(s.all, func(j Job) bool { return j.Status != JobRunning })
-	if i < 0 {
-		return false
+	return MaxJobs
+}
+
+// replaceableJob returns the index of the first ended job that a new job replaces, or -1.
+func (q *queue) replaceableJob(nowMs int64) int {
+	if len(q.jobs.all) < usualJobs {
+		return -1
 	}
-	s.content -= s.all[i].digest()
-	s.all = slices.Concat(s.all[:i], s.all[i+1:])
-	return true
+	isFull := len(q.jobs.all) >= q.maxJobs()
+	return slices.IndexFunc(q.jobs.all, func(j Job) bool {
+		return j.Status != JobRunning && (isFull || nowMs-j.EndedAtMs >= jobMemoryMs)
+	})
+}
+
+// forgetJobs removes the jobs that a new one replaces.
+func (q *queue) forgetJobs(nowMs int64) {
+	for i := q.replaceableJob(nowMs); i >= 0; i = q.replaceableJob(nowMs) {
+		q.jobs.content -= q.jobs.all[i].digest()
+		q.jobs.all = slices.Delete(q.jobs.all, i, i+1)
+	}
+	q.jobs.indexPurges()
 }
 
 func (m *Machine) openJob(sp *spool, c *Command) Result {
@@ -275,9 +303,13 @@ func (m *Machine) openJob(sp *spool, c *Command) Result {
 		}
 		j.ToNumber = to.number
 	}
-	if !q.jobs.makeRoom() {
-		return Result{Code: CodeJobLimit, Max: MaxJobs}
+	if m.rules >= PromptPurges && j.endangers(q.jobs.all) {
+		return Result{Code: CodeJobRunning}
 	}
+	if q.jobs.running >= q.maxJobs() {
+		return Result{Code: CodeJobLimit, Max: uint64(q.maxJobs())}
+	}
+	q.forgetJobs(m.nowMs)
 	q.jobs.add(j)
 	m.done(sp, q)
 	return Result{}

@@ -29,16 +29,23 @@ func (m *Machine) deadLetter(sp *spool, c *Command) Result {
 // No result may depend on how far the sweep, which processes overdue expiries a few at a time, has
 // progressed. A moved message gets a new id, so only commands move messages, and the sweep never does.
 func (m *Machine) moveFailures(sp *spool, q, to *queue, count uint32, work *int) bool {
-	moved := uint32(0)
-	for ; moved < count && q.noticeFailures(m.nowMs, work); *work-- {
+	var moved, purged uint32
+	for ; moved+purged < count && q.noticeFailures(m.nowMs, work); *work-- {
 		first, ok := q.firstFailure()
 		if !ok {
 			break
 		}
-		if x, ok, _ := q.live(first.number, m.nowMs); ok {
-			q.moveTo(to, first.number, x, m.nowMs, true)
-			moved++
+		x, ok, _ := q.live(first.number, m.nowMs)
+		if !ok {
+			continue
 		}
+		discarded := q.discardIfPurged(first.number, x, m.nowMs)
+		if discarded {
+			purged++
+			continue
+		}
+		q.moveTo(to, first.number, x, m.nowMs, true)
+		moved++
 	}
 	q.totals.DeadLettered += uint64(moved)
 	m.done(sp, to)
@@ -78,7 +85,12 @@ func (m *Machine) clearFailures(sp *spool, q *queue) (gained uint64) {
 	}
 	for left := MaxReceiveCount; left > 0 && *work > 0 && q.exhausted.Len() > 0; *work-- {
 		first, _ := q.exhausted.Min()
-		if x, ok, _ := q.live(first.number, m.nowMs); ok {
+		x, ok, _ := q.live(first.number, m.nowMs)
+		if !ok {
+			continue
+		}
+		discarded := q.discardIfPurged(first.number, x, m.nowMs)
+		if !discarded {
 			after := x.returned(m.nowMs)
 			after.retries = min(x.retries, MaxMaxRetries-1) + 1
 			q.change(first.number, x, after)

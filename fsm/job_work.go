@@ -35,9 +35,12 @@ func (m *Machine) work(sp *spool, c *Command) Result {
 	return result
 }
 
-// nextJob returns the index of the job that the next OpWork advances, or -1. Jobs that can select the same
-// message run in the order in which they were opened. The others take turns.
+// nextJob returns the index of the job that the next OpWork advances, or -1. Purges go first, and take turns.
+// Other jobs that can select the same message run in the order in which they were opened. The rest take turns.
 func (q *queue) nextJob(nowMs int64) int {
+	if len(q.jobs.purges) > 0 && q.rules >= PromptPurges {
+		return q.jobs.nextPurge()
+	}
 	all, next := q.jobs.all, q.jobs.next()
 	if next < 0 || q.rules < TenantOperations {
 		return next
@@ -47,8 +50,9 @@ func (q *queue) nextJob(nowMs int64) int {
 		overlaps := func(earlier Job) bool {
 			return earlier.Status == JobRunning && (earlier.Tenant == j.Tenant || earlier.Tenant == "" || j.Tenant == "")
 		}
-		ready := j.Status == JobRunning && j.due(nowMs) && !slices.ContainsFunc(all[:i], overlaps)
-		if ready && (!all[next].due(nowMs) || j.CreditAtMs < all[next].CreditAtMs) {
+		ready := j.Status == JobRunning && j.due(nowMs)
+		waitedLonger := !all[next].due(nowMs) || j.CreditAtMs < all[next].CreditAtMs
+		if ready && waitedLonger && !slices.ContainsFunc(all[:i], overlaps) {
 			next = i
 		}
 	}
@@ -92,9 +96,7 @@ func (m *Machine) workPiece(sp *spool, q *queue, j *Job, n int) (more bool) {
 				return true
 			}
 		default:
-			q.remove(number, x, m.ends(EndedDiscarded))
-			q.totals.Discarded++
-			j.Done++
+			q.discardFor(j, number, x, m.nowMs)
 		}
 	}
 	return more

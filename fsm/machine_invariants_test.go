@@ -161,6 +161,7 @@ func (a *auditor) step(nowMs int64, cs ...fsm.Command) (r fsm.Result) {
 	if c.Op == fsm.OpReceive && r.Code == fsm.CodeOK {
 		r.Deliveries = []fsm.Delivery{{ID: r.ID, Moves: r.Moves, Payload: r.Payload, Envelope: r.Envelope, Trace: r.Trace}}
 	}
+	before = a.auditPurged(before, after, &c, &r)
 	a.auditStorage(before, after, &c, &r)
 	a.auditIDs(before, after, &c)
 	if c.Op == fsm.OpReceiveMany && c.NoFailedState {
@@ -177,6 +178,34 @@ func (a *auditor) step(nowMs int64, cs ...fsm.Command) (r fsm.Result) {
 	a.auditTenants(before, after)
 	a.auditProspects()
 	return r
+}
+
+// auditPurged checks the messages that a command has discarded on behalf of a purge, and returns the earlier view
+// without them.
+func (a *auditor) auditPurged(before, after view, c *fsm.Command, r *fsm.Result) view {
+	if c.Op == fsm.OpWork || c.Op == fsm.OpOpenJob || a.machine.m.Rules() < fsm.PromptPurges {
+		return before
+	}
+	rest := before
+	rest.messages = maps.Clone(before.messages)
+	for _, x := range before.without(after) {
+		found := a.machine.m.ImageAt(after.atMs).Read(fsm.Query{Kind: fsm.QueryTrail, Spool: fsm.DefaultSpool, IDs: []fsm.MessageID{x.ID}}).Found
+		discarded := slices.ContainsFunc(found, func(f fsm.Found) bool { return f.ID == x.ID && f.Ended.How == fsm.EndedDiscarded })
+		onRequest := r.Code == fsm.CodeOK && (c.Op == fsm.OpDiscard || c.Op == fsm.OpPurge)
+		if !discarded || onRequest {
+			continue
+		}
+		countedBy := func(j fsm.Job) bool {
+			i := slices.IndexFunc(before.jobs[x.queue], func(was fsm.Job) bool { return was.ID == j.ID })
+			ofTenant := j.Tenant == "" || j.Tenant == x.content.envelope.Tenant()
+			count := a.jobs[[2]string{x.queue, j.ID}]
+			inState := j.State == fsm.AnyState || count.messages[x.ID].State == j.State || x.ExpiresAtMs <= count.atMs
+			return j.Action == fsm.ActionDiscard && j.Done > before.jobs[x.queue][i].Done && ofTenant && inState && x.ID.Message <= j.AsOf.Last.Message
+		}
+		a.require(1, slices.ContainsFunc(after.jobs[x.queue], countedBy), "message %v was discarded without a purge", x.ID)
+		delete(rest.messages, x.ID)
+	}
+	return rest
 }
 
 // auditStorage accounts for every message that was added or removed.

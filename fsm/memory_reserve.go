@@ -116,7 +116,7 @@ func (m *Machine) ration(nowMs int64, c *Command, receiptFits bool) uint32 {
 			return m.spare(to.messages.len())
 		}
 	case OpOpenJob:
-		if n := len(q.jobs.all); n < MaxJobs && n > q.messages.len()/jobMessages && q.jobs.find(c.Name) < 0 {
+		if n := len(q.jobs.all); n < q.maxJobs() && n > q.messages.len()/jobMessages && q.jobs.find(c.Name) < 0 && q.replaceableJob(nowMs) < 0 {
 			return 0
 		}
 	}

@@ -162,6 +162,7 @@ func (q *queue) fork(epoch uint64) *queue {
 	c.exhausted, c.keptIDs = q.exhausted.fork(epoch), q.keptIDs.Fork(epoch)
 	c.copies, c.topic, c.trail = q.copies.Fork(epoch), q.topic.fork(), q.trail.fork(epoch)
 	c.lostCopies = q.lostCopies.fork(epoch)
+	c.jobs = q.jobs.fork()
 	c.groups, c.tenants, c.keyed = q.groups.fork(epoch), q.tenants.fork(epoch), q.keyed.fork()
 	c.claims, c.invocations = q.claims.fork(epoch == imageEpoch), q.invocations.fork(epoch == imageEpoch)
 	return &c

@@ -52,6 +52,7 @@ func (m *Machine) grant(sp *spool, c *Command, all []Delivery, count int) ([]Del
 		return nil, Result{Code: CodeQueueNotFound}
 	}
 	if m.knowsReceiveKey(q, c.ReceiveKey, m.nowMs) {
+		m.discardPurgedLeases(sp, q, c.ReceiveKey)
 		if all = q.replay(all, c.ReceiveKey, m.nowMs); len(all) == 0 {
 			return nil, Result{Code: CodeReceiveKeySpent}
 		}
@@ -140,8 +141,8 @@ func (q *queue) deliver(all []Delivery, c *Command, r *response) []Delivery {
 		}
 		q.chooseNext(&next, c, r, len(all)+1 == r.count)
 
-		limit, postponed := q.isolate(&next, r)
-		if postponed {
+		limit, passedOver := q.screen(&next, r)
+		if passedOver {
 			if *r.work--; *r.work <= 0 {
 				break
 			}
@@ -215,6 +216,15 @@ func (q *queue) chooseNext(next *choice, c *Command, r *response, last bool) {
 	if next.found && q.prioritized > 0 {
 		next.number, next.x = q.mostUrgent(next.number, next.x, r.nowMs)
 	}
+}
+
+// screen passes over next if it is purged, and otherwise leaves the decision to [queue.isolate].
+func (q *queue) screen(next *choice, r *response) (limit int, passedOver bool) {
+	discarded := next.found && q.discardIfPurged(next.number, next.x, r.nowMs)
+	if discarded {
+		return 0, true
+	}
+	return q.isolate(next, r)
 }
 
 // isolate decides whether next is a suspect that must go alone. It returns the most messages in a response that

@@ -165,11 +165,12 @@ func (m *Machine) named(sp *spool, c *Command) (*queue, message, Code) {
 		return nil, message{}, CodeStaleToken
 	}
 	x, ok, noticed := q.live(c.Token.Message, m.nowMs)
-	if noticed {
+	discarded := ok && q.discardIfPurged(c.Token.Message, x, m.nowMs)
+	if noticed || discarded {
 		m.done(sp, q)
 	}
 	switch {
-	case !ok:
+	case !ok, discarded:
 		return nil, message{}, CodeStaleToken
 	case x.moves != c.Token.Moves:
 		return q, x, CodeStaleToken

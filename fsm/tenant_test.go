@@ -186,9 +186,9 @@ func TestJobsOfDifferentTenantsTakeTurns(t *testing.T) {
 		r.create("parked", nil)
 		for i, order := range []fsm.JobOrder{
 			{Action: fsm.ActionMove, To: "parked", Tenant: "large", PerSecond: perSecond},
-			{Action: fsm.ActionDiscard, Tenant: "large"}, // This job and the last must wait for the moves.
+			{Action: fsm.ActionMove, To: "parked", Tenant: "large"}, // This job and the last must wait for the first.
 			{Action: fsm.ActionMove, To: "parked", Tenant: "small"},
-			{Action: fsm.ActionDiscard},
+			{Action: fsm.ActionMove, To: "parked"},
 		} {
 			r.ok(fsm.Command{Op: fsm.OpOpenJob, Queue: "q", Name: strconv.Itoa(i), JobOrder: &order})
 		}
@@ -200,7 +200,7 @@ func TestJobsOfDifferentTenantsTakeTurns(t *testing.T) {
 				r.ok(c)
 			}
 		}
-		if left := r.stats("q"); left.Tenants != 1 || left.Total+r.stats("parked").Total != 53 {
+		if left := r.stats("q"); left.Tenants != 1 || left.Total+r.stats("parked").Total != 53 || r.job("1").Done+r.job("3").Done > 0 {
 			t.Errorf("at %d per second, the jobs left %+v", perSecond, left)
 		}
 	}

@@ -218,6 +218,10 @@ const (
 
 	// FetchingAhead adds [Command.Slots] and [Command.KeepPlace].
 	FetchingAhead Version = 34
+
+	// PromptPurges makes a purge hold from the moment at which it is opened (see job_purge.go), and lets a queue
+	// hold [MaxJobs] jobs.
+	PromptPurges Version = 34
 )
 
 // laterOps maps each command after [BaseVersion] to the version that introduced it.
@@ -326,6 +330,7 @@ func (m *Machine) adoptRules(c *Command) Result {
 	startsTrails := m.rules < Trails && c.Rules >= Trails
 	startsLostCopies := m.rules < WiderSearches && c.Rules >= WiderSearches
 	startsUngroupedTimes := m.rules < UngroupedTimes && c.Rules >= UngroupedTimes
+	startsPromptPurges := m.rules < PromptPurges && c.Rules >= PromptPurges
 	if m.rules < NoRetention && c.Rules >= NoRetention {
 		m.defaults.RetentionSeconds = 0
 	}
@@ -347,6 +352,9 @@ func (m *Machine) adoptRules(c *Command) Result {
 		}
 		if startsUngroupedTimes && q.totals.Ungrouped > 0 {
 			q.ungroupedGrantMs = q.lastReceiveMs // The last delivery may have been of such a message.
+		}
+		if startsPromptPurges {
+			q.jobs.stopEndangering(m.nowMs)
 		}
 		m.done(m.ownSpool(sp), q)
 	}

@@ -85,6 +85,8 @@ var (
 		message: "This message has not failed, so it cannot be recovered. Nothing was changed. To end a delay or a backoff, use run-now."}
 	problemNotDelayed = &problem{status: 409, kind: "not_delayed",
 		message: "This message is leased or has failed, so it has no delay to end. Nothing was changed. Use take-back for a leased message, and recover for a failed one."}
+	problemJobRunning = &problem{status: 409, kind: "job_running",
+		message: "A move or a recovery is running in this queue, and the purge would discard its messages first. Nothing was discarded. Wait for that job, stop it, or purge one tenant."}
 	problemJobExists = &problem{status: 409, kind: "job_exists",
 		message: "A different job in this queue already has this id. Nothing was changed. Start the job with a new id."}
 	problemDedupInFlight = &problem{status: 409, kind: "dedup_in_flight",
@@ -408,6 +410,8 @@ func problemOfCode(code fsm.Code, queue string) *problem {
 		return problemQueueDeleting
 	case fsm.CodeJobNotFound:
 		return problemJobNotFound
+	case fsm.CodeJobRunning:
+		return problemJobRunning
 	case fsm.CodeJobExists:
 		return problemJobExists
 	case fsm.CodeNotFailed:

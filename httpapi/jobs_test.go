@@ -67,10 +67,11 @@ func TestJobFlow(t *testing.T) {
 		t.Errorf("%s", gone.Message)
 	}
 	wantProblem(t, do(s, "PUT", testQueue+"/jobs/j4", `{"action":"discard","asOf":"99-1-1"}`), 412, "queue_replaced")
+	wantProblem(t, do(s, "PUT", testQueue+"/jobs/j4", `{"action":"discard"}`), 409, "job_running")
 	for i := range fsm.MaxJobs {
-		b.apply(fsm.Command{Op: fsm.OpOpenJob, Spool: fsm.DefaultSpool, Queue: "orders", Name: fmt.Sprint(i), JobOrder: &fsm.JobOrder{Action: fsm.ActionDiscard}})
+		b.apply(fsm.Command{Op: fsm.OpOpenJob, Spool: fsm.DefaultSpool, Queue: "orders", Name: fmt.Sprint(i), JobOrder: &fsm.JobOrder{Action: fsm.ActionDiscard, Tenant: "a"}})
 	}
-	wantProblem(t, do(s, "PUT", testQueue+"/jobs/j4", `{"action":"discard"}`), 403, "job_limit")
+	wantProblem(t, do(s, "PUT", testQueue+"/jobs/j4", `{"action":"discard","tenant":"a"}`), 403, "job_limit")
 	for body, says := range map[string]string{
 		``: "The field action is missing", `{"action":"purge"}`: "discard, recover or move", `{"action":"discard","state":"pending"}`: "failed, visible or delayed",
 		`{"action":"move"}`: "action move", `{"action":"discard","to":"other"}`: "action move", `{"action":"move","to":"orders"}`: "the name of another queue",

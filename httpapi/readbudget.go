@@ -55,6 +55,9 @@ func (s *Server) answerBytes(q fsm.Query) int {
 		}
 		return maxTroubles * fsm.MaxFindings * itemBytes / 4 // These findings name no message.
 	case fsm.QueryJobs:
+		if q.Name != "" {
+			return itemBytes + fsm.MaxReasonFilterBytes
+		}
 		return fsm.MaxJobs * (itemBytes + fsm.MaxReasonFilterBytes)
 	case fsm.QueryTrail:
 		return (items + fsm.MaxSubscriptions) * itemBytes

@@ -6,7 +6,7 @@ import { confirm, count, plural } from './ui.js';
 /** The IDs of a selection's jobs begin with this. */
 export const selectionPrefix = 'console-selection-';
 
-const jobsAtOnce = 16; // half of the jobs that a queue remembers
+const jobsAtOnce = 16; // half of the jobs that a queue always remembers
 
 /** Messages of one queue, as ranges of IDs that include no other message. */
 class Selection {

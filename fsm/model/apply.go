@@ -132,6 +132,7 @@ func (m *Model) adopt(c *fsm.Command) fsm.Result {
 		}
 		if m.rules < 34 && c.Rules >= 34 {
 			m.defaults.RetentionSeconds = 0
+			m.stopWaitingPurges()
 		}
 		m.rules = c.Rules
 		change(&m.defaults, c.Patch)

@@ -110,10 +110,24 @@ func (m *Model) openJob(c *fsm.Command) fsm.Result {
 		}
 		j.ToNumber = to.number
 	}
-	if len(q.jobs) == 32 {
+	if m.rules >= 34 && mayNotFollow(j, q.jobs) {
+		return refuse(fsm.CodeJobRunning)
+	}
+	most := 32
+	if m.rules >= 34 {
+		most = 1_000
+	}
+	if len(q.jobs) == most {
 		i := slices.IndexFunc(q.jobs, func(j fsm.Job) bool { return j.EndedAtMs != 0 })
 		if i < 0 {
-			return fsm.Result{Code: fsm.CodeJobLimit, Max: 32}
+			return fsm.Result{Code: fsm.CodeJobLimit, Max: uint64(most)}
+		}
+		q.jobs = slices.Delete(q.jobs, i, i+1)
+	}
+	for len(q.jobs) >= 32 {
+		i := slices.IndexFunc(q.jobs, func(j fsm.Job) bool { return j.EndedAtMs != 0 && j.EndedAtMs+600_000 <= m.nowMs })
+		if i < 0 {
+			break
 		}
 		q.jobs = slices.Delete(q.jobs, i, i+1)
 	}
@@ -138,11 +152,16 @@ func (m *Model) stopJob(c *fsm.Command) fsm.Result {
 
 // nextJob returns the index of the job whose turn it is, or -1. That is the first running job, unless jobs
 // for different tenants are running. Then it is the one with enough credit whose last turn is longest ago.
+// From log version 34 on, only purges take turns while there are any.
 func (m *Model) nextJob(q *queue) int {
 	var ready []int
 	taken := map[string]bool{}
+	purging := m.rules >= 34 && slices.ContainsFunc(q.jobs, isPurge)
 	for i, j := range q.jobs {
-		if j.EndedAtMs != 0 {
+		if purging && isPurge(j) {
+			ready = append(ready, i)
+		}
+		if purging || j.EndedAtMs != 0 {
 			continue
 		}
 		if j.Tenant == "" || m.rules < 29 {
@@ -319,14 +338,17 @@ func (m *Model) deadLetter(c *fsm.Command) fsm.Result {
 		return refuse(fsm.CodeTargetNotFound)
 	case to.draining:
 		return refuse(fsm.CodeQueueDeleting)
-	case q.nextDeadLetter() == nil:
-		return refuse(fsm.CodeEmpty)
 	}
+	result := refuse(fsm.CodeEmpty)
 	for n := c.Count; n > 0 && q.nextDeadLetter() != nil; n-- {
-		q.totals.DeadLettered++
-		m.move(q, to, q.nextDeadLetter(), true)
+		purged := m.purged(q, q.nextDeadLetter())
+		if !purged {
+			q.totals.DeadLettered++
+			m.move(q, to, q.nextDeadLetter(), true)
+			result = fsm.Result{ID: fsm.MessageID{Queue: to.number}}
+		}
 	}
-	return fsm.Result{ID: fsm.MessageID{Queue: to.number}}
+	return result
 }
 
 // nextDeadLetter returns the message that failed first, or nil. It skips a message that failed by expiry

@@ -16,6 +16,9 @@ func (m *Model) receive(c *fsm.Command) fsm.Result {
 		return refuse(fsm.CodeQueueNotFound)
 	}
 	if i := slices.IndexFunc(q.grants, func(g grant) bool { return g.key == c.ReceiveKey }); i >= 0 {
+		for _, msg := range q.liveLeases(q.grants[i]) {
+			m.purged(q, msg)
+		}
 		live := q.liveLeases(q.grants[i])
 		if len(live) == 0 {
 			return refuse(fsm.CodeReceiveKeySpent)
@@ -142,7 +145,8 @@ func (m *Model) clearFailed(q *queue) (gained fsm.MessageID) {
 	byFailure := slices.Clone(q.messages)
 	slices.SortStableFunc(byFailure, func(a, b *message) int { return cmp.Compare(a.failedAtMs, b.failedAtMs) })
 	for _, msg := range byFailure {
-		if msg.exhausted() {
+		retried := msg.exhausted() && !m.purged(q, msg)
+		if retried {
 			m.changed(q, msg)
 			msg.retries = min(msg.retries+1, 65_535)
 			msg.comeBack(m.nowMs)
@@ -206,6 +210,10 @@ func (m *Model) deliveryOrder(q *queue, c *fsm.Command, out *response) iter.Seq2
 	}
 	return func(yield func(*message, bool) bool) {
 		for head, waited := next(); head != nil; head, waited = next() {
+			purged := m.purged(q, head)
+			if purged {
+				continue
+			}
 			mayWait := (m.rules < 31 || !out.hasSuspect) && !m.neverWaits(q, c)
 			if head.suspectFor(c) && mayWait && m.postpone(q, head) {
 				continue
@@ -216,6 +224,10 @@ func (m *Model) deliveryOrder(q *queue, c *fsm.Command, out *response) iter.Seq2
 			for i, next := range q.successors(head) {
 				runIsOver := i+2 > int(c.PerGroup) || q.settings.Coalesce != 0
 				if runIsOver || !m.visible(next) || q.limited(next.tenant()) || next.suspectFor(c) {
+					break
+				}
+				purged := m.purged(q, next)
+				if purged {
 					break
 				}
 				if !yield(next, false) {

@@ -7,6 +7,7 @@ func (m *Model) settle(c *fsm.Command) fsm.Result {
 	if c.Token.Sort != fsm.Lease && !(c.Op == fsm.OpDiscard && c.Token.Sort == fsm.Handle) {
 		return refuse(fsm.CodeInvalidToken)
 	}
+	m.purgeNamed(c.Token)
 	q, msg, code := m.named(c.Token)
 	if in, moved := m.stored(c.Token); c.Late && moved != nil && m.inTime(c, in, moved) {
 		q, msg, code = in, moved, fsm.CodeOK
@@ -94,6 +95,7 @@ func (m *Model) recover(c *fsm.Command) fsm.Result {
 	if c.Token.Sort != fsm.Handle {
 		return refuse(fsm.CodeInvalidToken)
 	}
+	m.purgeNamed(c.Token)
 	q, msg, code := m.named(c.Token)
 	if code != fsm.CodeOK {
 		return m.refuseToken(code, c.Token)
@@ -158,6 +160,7 @@ func (m *Model) ackAndSend(c *fsm.Command) fsm.Result {
 	if c.Token.Sort != fsm.Lease {
 		return refuse(fsm.CodeInvalidToken)
 	}
+	m.purgeNamed(c.Token)
 	from, msg, code := m.named(c.Token)
 	if code != fsm.CodeOK {
 		return m.refuseToken(code, c.Token)

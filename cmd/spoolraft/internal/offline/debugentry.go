@@ -115,7 +115,7 @@ var refusalKinds = map[fsm.Code]string{
 	fsm.CodeSubscriptionNotFound: "subscription_not_found", fsm.CodeSubscriptionLimit: "subscription_limit",
 	fsm.CodeNoSubscription: "no_subscription", fsm.CodeCopiesTooLarge: "payload_too_large", fsm.CodeStaleRoute: "stale_route",
 	fsm.CodeCoalescingFixed: "coalescing_fixed", fsm.CodeCoalescingNeedsTarget: "coalescing_needs_target",
-	fsm.CodeStalePermit: "stale_permit", fsm.CodeCatchingUp: "catching_up",
+	fsm.CodeStalePermit: "stale_permit", fsm.CodeCatchingUp: "catching_up", fsm.CodeJobRunning: "job_running",
 }
 
 func describeEntry(e storage.LogEntry, payloads bool) logLine {

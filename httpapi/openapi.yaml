@@ -774,7 +774,7 @@ paths:
       operationId: listJobs
       tags: [queues]
       summary: List a queue's jobs, oldest first.
-      description: Requires the scope `read`. A queue keeps its last 32 jobs.
+      description: Requires the scope `read`. A queue keeps its last 32 jobs, and up to 1,000 that are running or ended in the last ten minutes.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/queueName"
@@ -803,7 +803,8 @@ paths:
       description: |
         Requires the scope `receive`. To move messages, the API key must also be allowed to send. The job continues without the client.
         It ignores messages that arrived or entered the selected state after `asOf`, which defaults to now. Repeating the request
-        changes nothing and returns 200.
+        changes nothing and returns 200. Once a `discard` is accepted, none of its messages is delivered or moved. Without a `tenant`,
+        it gets 409 `job_running` while a move or a recovery runs in the queue.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/queueName"
@@ -4748,7 +4749,7 @@ components:
     Conflict:
       description: |
         The request conflicts with the current state. The kind is `queue_exists`, `queue_deleting`, `queue_busy`, `not_failed`, `not_delayed`,
-        `job_exists`, `call_forgotten`, `dedup_in_flight`, `dedup_claimed`, `receive_key_spent`, `topic_exists` or `no_subscription`.
+        `job_exists`, `job_running`, `call_forgotten`, `dedup_in_flight`, `dedup_claimed`, `receive_key_spent`, `topic_exists` or `no_subscription`.
       headers:
         X-Request-Id: { $ref: "#/components/headers/RequestId" }
         Spooler-Leader: { $ref: "#/components/headers/Leader" }

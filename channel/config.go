@@ -124,7 +124,6 @@ func Parse(document []byte) (*Config, error) {
 		"empty_response":  p.optionalFlag(&emptyResponse),
 		"ingress":         func(at string, raw []byte) { c.Kafka = p.ingress(at, raw) },
 	}, "steps")
-	p.checkTenants(c)
 	p.completeDeduplication(c)
 	if emptyResponse != nil {
 		c.EmptyResponse = *emptyResponse
@@ -240,9 +239,6 @@ func (p *parser) enqueueStep(at string, raw []byte, target string) *EnqueueStep 
 	}
 	p.object(at, raw, known, target)
 	if groupFrom != "" {
-		if tenantFrom != "" {
-			p.fail(at+".group_from", "cannot be combined with tenant_from, because a message cannot have both a group and a tenant")
-		}
 		p.takeGroupFrom(s, groupFrom)
 	}
 	if isMember(tenantFrom) {

@@ -173,7 +173,7 @@ func (ch *Channel) message(to *EnqueueStep, l *load) (Message, error) {
 		l = l.withEventAsBody()
 	}
 	m := Message{EnqueueStep: *to, Body: l.body}
-	keepType, group, tenant := neededToDecode(l.contentType), l.groupFor(ch.config.groupFrom[to]), l.tenantFor(to)
+	keepType, group, tenant := neededToDecode(l.contentType), l.groupFor(ch.config.groupFrom[to]), l.tenantFor(ch.config, to)
 	hasAttributes, hasRouting := len(l.headers) > 0 || keepType, group != "" || tenant != ""
 	if !hasAttributes && !hasRouting {
 		return m, nil

@@ -12,6 +12,11 @@ func (p *parser) takeGroupFrom(step *EnqueueStep, from string) {
 	p.groupFrom[step] = from
 }
 
+// namesGroup reports whether the channel's own configuration gives a group to the messages of a step.
+func (c *Config) namesGroup(step *EnqueueStep) bool {
+	return c.groupFrom[step] != "" || c.Kafka != nil && c.Kafka.KeyAsGroup
+}
+
 // GroupHeaders returns the canonical names of the headers that the enqueue steps take groups from.
 func (c *Config) GroupHeaders() (names []string) {
 	for _, step := range c.Steps {

@@ -42,8 +42,7 @@ func TestGroupFrom(t *testing.T) {
 }
 
 func TestGroupFromIsValidated(t *testing.T) {
-	const both = `{"enqueue": {"queue": "q", "group_from": "a", "tenant_from": "b"}}`
-	for _, step := range []string{both, enqueueInGroup(""), enqueueInGroup("authorization"), enqueueInGroup("spooler-group")} {
+	for _, step := range []string{enqueueInGroup(""), enqueueInGroup("authorization"), enqueueInGroup("spooler-group")} {
 		_, err := channel.Parse([]byte(`{"steps": [` + step + `]}`))
 		if e, ok := errors.AsType[*channel.ConfigError](err); !ok || e.Path != "$.steps[0].enqueue.group_from" {
 			t.Errorf("%s gives %v", step, err)

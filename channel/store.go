@@ -99,7 +99,7 @@ type Evictions struct {
 type Message struct {
 	EnqueueStep
 	Body     []byte
-	Envelope fsm.Envelope // the attributes, and the group or the tenant
+	Envelope fsm.Envelope // the attributes, the group and the tenant
 }
 
 // fill copies the message and its target into a command.

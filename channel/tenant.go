@@ -19,14 +19,12 @@ func isNameHeader(s string) bool {
 	return isFieldName(s) && !slices.Contains(neverForwarded, name) && !isSignatureHeader(name) && !strings.HasPrefix(name, "Spooler-")
 }
 
-// checkTenants rejects a channel that would give a message both a tenant and a group.
-func (p *parser) checkTenants(c *Config) {
-	namesTenant := func(s Step) bool {
-		return s.Enqueue != nil && (s.Enqueue.TenantHeader != "" || s.Enqueue.TenantMember != "")
-	}
-	if c.Kafka != nil && c.Kafka.KeyAsGroup && slices.ContainsFunc(c.Steps, namesTenant) {
-		p.fail("$.ingress.kafka.key_as_group", "cannot be combined with tenant_from, because a message cannot have both a group and a tenant")
-	}
+// HasTenantGroups reports whether a step can give a message both a tenant and a group.
+func (c *Config) HasTenantGroups() bool {
+	return slices.ContainsFunc(c.Steps, func(s Step) bool {
+		namesTenant := s.Enqueue != nil && (s.Enqueue.TenantHeader != "" || s.Enqueue.TenantMember != "")
+		return namesTenant && c.namesGroup(s.Enqueue)
+	})
 }
 
 // TenantHeaders returns the canonical names of the headers that the enqueue steps take tenants from.
@@ -42,8 +40,11 @@ func (c *Config) TenantHeaders() (names []string) {
 // tenantFor returns the tenant for the message that an enqueue step sends to a queue, or "" if the
 // delivery has no valid tenant. An invalid tenant is not an error, because tenants only affect fair
 // scheduling, which is not worth losing a message for.
-func (l *load) tenantFor(to *EnqueueStep) string {
-	if l.group != "" { // A message cannot have both a group and a tenant, and ordering matters more than fair scheduling.
+//
+// A called channel that names no group itself leaves a Kafka record's group as the reading channel made it. A tenant
+// would split that group, and so break the order that the reading channel asks for.
+func (l *load) tenantFor(c *Config, to *EnqueueStep) string {
+	if inheritsGroup := l.group != "" && !c.namesGroup(to); inheritsGroup {
 		return ""
 	}
 	tenant := l.delivery.nameAt(cmp.Or(string(to.TenantMember), to.TenantHeader))

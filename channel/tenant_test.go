@@ -47,18 +47,40 @@ func TestACalledChannelKeepsARecordsGroup(t *testing.T) {
 	}
 }
 
+func TestAChannelGivesAMessageATenantAndAGroup(t *testing.T) {
+	const both = `"steps": [{"enqueue": {"queue": "q", "tenant_from": "$.account", "group_from": "$.invoice"}}]`
+	keyed := `"steps": [` + enqueueFor("$.account") + `], "ingress": {"kafka": {"brokers": ["a:1"], "topic": "t", "group": "g", "key_as_group": true}}`
+	for _, test := range []struct {
+		config, body  string
+		record        *channel.Record
+		tenant, group string
+	}{
+		{both, `{"account": "acme", "invoice": 7}`, nil, "acme", "7"},
+		{both, `{"invoice": 7}`, nil, "", "7"},
+		{both, `{"account": "acme"}`, nil, "acme", ""},
+		{keyed, `{"account": "acme"}`, &channel.Record{Group: []byte("key")}, "acme", "key"},
+	} {
+		r := newRig(t, test.config)
+		r.ok(&channel.Delivery{Body: []byte(test.body), Record: test.record})
+		if e := r.queued[0].Envelope; e.Tenant() != test.tenant || e.Group() != test.group {
+			t.Errorf("%+v: the message has the tenant %q and the group %q", test, e.Tenant(), e.Group())
+		}
+		if c, _ := channel.Parse([]byte("{" + test.config + "}")); !c.HasTenantGroups() {
+			t.Errorf("%s does not report the combination", test.config)
+		}
+	}
+}
+
 func TestTenantFromIsValidated(t *testing.T) {
-	const grouped = `, "ingress": {"kafka": {"brokers": ["a:1"], "topic": "t", "group": "g", "key_as_group": true}}`
-	wantError := func(source, rest, path string) {
-		_, err := channel.Parse([]byte(`{"steps": [` + enqueueFor(source) + `]` + rest + `}`))
+	wantError := func(source, path string) {
+		_, err := channel.Parse([]byte(`{"steps": [` + enqueueFor(source) + `]}`))
 		if e, ok := errors.AsType[*channel.ConfigError](err); !ok || e.Path != path {
 			t.Errorf("%q: got %v, want an error at %s", source, err, path)
 		}
 	}
 	for _, source := range []string{"", "a b", "authorization", "Stripe-Signature", "spooler-tenant"} {
-		wantError(source, "", "$.steps[0].enqueue.tenant_from")
+		wantError(source, "$.steps[0].enqueue.tenant_from")
 	}
-	wantError("X-Account", grouped, "$.ingress.kafka.key_as_group")
 	c, err := channel.Parse([]byte(`{"steps": [` + enqueueFor("x-account") + `]}`))
 	if err != nil || len(c.TenantHeaders()) != 1 || c.TenantHeaders()[0] != "X-Account" {
 		t.Errorf("got %+v, %v", c, err)

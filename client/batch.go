@@ -69,6 +69,14 @@ func (m *Message) size() int {
 	return len(m.Payload) + attributesSize(m.Attributes) + len(m.Provenance)
 }
 
+// groupKey identifies the message's group, which belongs to its tenant. It returns "" if the message has no group.
+func (m *Message) groupKey() string {
+	if m.Group == "" || m.Tenant == "" {
+		return m.Group
+	}
+	return m.Tenant + " " + m.Group // No valid name has a space.
+}
+
 func messageBatch(path string, messages []Message) batch {
 	q := url.Values{}
 	if slices.ContainsFunc(messages, func(m Message) bool { return m.Handle }) {
@@ -78,7 +86,7 @@ func messageBatch(path string, messages []Message) batch {
 		stores: true,
 		size:   func(i int) int { return messages[i].size() },
 		effect: func(i int) effect { return messages[i].effect() },
-		group:  func(i int) string { return messages[i].Group },
+		group:  func(i int) string { return messages[i].groupKey() },
 		call: func(items []int) call {
 			sort, encode := byte(batchSends), (*Message).append
 			if slices.ContainsFunc(items, func(i int) bool { return messages[i].hasOptions() }) {
@@ -145,7 +153,7 @@ type batch struct {
 	check  func(i int) error // validates an item; may be nil
 	size   func(i int) int   // approximate size in bytes
 	effect func(i int) effect
-	group  func(i int) string // returns "" for an item without a group
+	group  func(i int) string // identifies the item's group; returns "" for an item without one
 	call   func(items []int) call
 	stores bool // whether the items are messages
 

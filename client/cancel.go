@@ -18,17 +18,22 @@ type Cancellation struct {
 	Changed []string `json:"changed"`
 }
 
-// CancelGroup discards the messages of a group that are not leased, including delayed and failed ones. It
-// needs the read and receive scopes.
+// CancelGroup is [Client.CancelTenantGroup] for a group whose messages have no tenant.
+func (c *Client) CancelGroup(ctx context.Context, queue, group string) (Cancellation, error) {
+	return c.CancelTenantGroup(ctx, queue, "", group)
+}
+
+// CancelTenantGroup discards the messages of a tenant's group that are not leased, including delayed and
+// failed ones. It needs the read and receive scopes.
 //
 // It lists the group once and discards by handle, so its retries cannot remove a later send. Another call
 // lists the group again, and is therefore a new cancellation. After an error, the result has what was done.
-func (c *Client) CancelGroup(ctx context.Context, queue, group string) (Cancellation, error) {
+func (c *Client) CancelTenantGroup(ctx context.Context, queue, tenant, group string) (Cancellation, error) {
 	result := Cancellation{Cancelled: []string{}, Running: []string{}, Changed: []string{}}
 	if group == "" {
 		return result, invalid(errors.New("the group must not be empty"))
 	}
-	listed, err := c.allMessages(ctx, queue, MessageList{Group: group, Handles: true, Limit: maxPage})
+	listed, err := c.allMessages(ctx, queue, MessageList{Tenant: tenant, Group: group, Handles: true, Limit: maxPage})
 	if err != nil {
 		return result, err
 	}

@@ -223,6 +223,18 @@ func TestLeaseLengthsAndNackDelays(t *testing.T) {
 	}
 }
 
+func TestAFailedGroupStopsNoOtherTenant(t *testing.T) {
+	t.Parallel()
+	s := newSpool(t, address, client.Settings{})
+	messages := slices.Concat(
+		[]client.Message{{Tenant: "a", Group: "g", Key: "\x01"}}, slices.Repeat([]client.Message{{}}, 1000),
+		[]client.Message{{Tenant: "a", Group: "g"}, {Tenant: "b", Group: "g"}, {Group: "g"}})
+	results, _ := s.SendBatch(t.Context(), "q", messages)
+	if !errors.Is(results[1001].Err, client.PredecessorFailed) || results[1002].Err != nil || results[1003].Err != nil {
+		t.Errorf("the errors are %v, %v and %v", results[1001].Err, results[1002].Err, results[1003].Err)
+	}
+}
+
 // After a message of a group fails, no later message of the group is stored, even in a later
 // request.
 func TestGroupsFormAPrefix(t *testing.T) {

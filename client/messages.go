@@ -53,7 +53,7 @@ type MessageList struct {
 	// recover or cancel the message without a lease.
 	Handles bool
 	Tenant  string // only this tenant's messages; empty for all
-	Group   string // only this group's messages; empty for all
+	Group   string // only the messages of this group of Tenant; empty for all
 
 	ReasonFilter // not for [Client.SearchMessages]
 }

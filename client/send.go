@@ -89,8 +89,8 @@ type Message struct {
 	// spaces.
 	Group string
 	// Tenant names the customer or class of work that the message belongs to. Tenants share
-	// the consumers of a queue fairly. The name has the syntax of a Group, and a
-	// message cannot have both.
+	// the consumers of a queue fairly. The name has the syntax of a Group. A message's Group belongs
+	// to its tenant, so two tenants can use the same name.
 	Tenant string
 
 	// DeliverAt, if not zero, hides the message until that time, which may be ten years ahead. It is rounded up to

@@ -134,3 +134,19 @@ func TestARetriedCancellationSparesALaterSend(t *testing.T) {
 		t.Errorf("the queue holds %v, want %v", left, want)
 	}
 }
+
+func TestACancellationStaysWithinItsTenant(t *testing.T) {
+	t.Parallel()
+	c, ctx := newClient(t), t.Context()
+	queue := newQueue(t, c, client.Settings{})
+	ids := map[string]string{}
+	for _, tenant := range []string{"", "a", "b"} {
+		ids[tenant] = value(c.Send(ctx, queue, client.Message{Tenant: tenant, Group: "g"})).ID
+	}
+	if got := value(c.CancelTenantGroup(ctx, queue, "a", "g")).Cancelled; !reflect.DeepEqual(got, []string{ids["a"]}) {
+		t.Errorf("the tenant's cancellation removed %v of %v", got, ids)
+	}
+	if got := value(c.CancelGroup(ctx, queue, "g")).Cancelled; !reflect.DeepEqual(got, []string{ids[""]}) {
+		t.Errorf("the cancellation without a tenant removed %v of %v", got, ids)
+	}
+}

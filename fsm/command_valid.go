@@ -31,7 +31,7 @@ func (c *Command) valid() bool {
 		has&hasBundle != 0 && c.bundle().count == 0,
 		has&hasOrdered != 0 && !c.validSends(),
 		has&hasPatch != 0 && c.Patch.Set&FieldDeadLetterQueue != 0 && c.Patch.To.DeadLetterQueue == c.Queue,
-		options&optEnvelope != 0 && c.Envelope.Tenant() != "" && !ValidTenant(c.Envelope.Tenant()),
+		options&optEnvelope != 0 && !c.Envelope.validTenantLabel(),
 		options&optDeliverAt != 0 && (c.DeliverAtMs < 0 || c.DeliverAtMs > maxTimeMs),
 		options&optPriority != 0 && c.Priority > MaxPriority,
 		options&optRunNow != 0 && (c.DelaySeconds > 0 || c.RestartRetention),

@@ -33,7 +33,8 @@ func (q *queue) moveTo(to *queue, number uint64, x message, nowMs int64, deadLet
 	}
 	to.keepID(to.nextMessage, stableID)
 	if outdated {
-		to.remove(to.nextMessage, moved, to.countReplaced(nowMs))
+		stored, _ := to.messages.get(to.nextMessage)
+		to.remove(to.nextMessage, stored, to.countReplaced(nowMs))
 	}
 	to.nextMessage++
 	to.totals.Added++

@@ -90,7 +90,7 @@ func (a *auditor) look(atMs int64) view {
 			a.require(2, got.Load() == nil && got.Code == fsm.CodeOK, "message %v cannot be read", x.ID)
 			x.ExpiresAtMs = cmp.Or(x.ExpiresAtMs, math.MaxInt64) // Without a retention, no expiry can excuse a loss.
 			v.messages[x.ID] = seenMessage{x, q.Name, content{got.Payload, got.Envelope, got.Trace}, got.StableID}
-			groups[got.Envelope.Group()] = true
+			groups[got.Envelope.GroupKey()] = true
 		}
 		a.require(2, q.Stats.Groups == uint64(len(groups)-1), "the envelopes name other groups than the %d that queue %s has", q.Stats.Groups, q.Name)
 		t := q.Stats.Totals
@@ -122,7 +122,9 @@ func (v view) without(other view) (only []seenMessage) {
 // predecessors returns the stored messages that come before x in its group.
 func (v view) predecessors(x seenMessage) (ids []fsm.MessageID) {
 	for id, other := range v.messages {
-		if group := x.content.envelope.Group(); group != "" && other.content.envelope.Group() == group && id.Queue == x.ID.Queue && id.Message < x.ID.Message {
+		ours, theirs := x.content.envelope, other.content.envelope
+		sameGroup := ours.Group() != "" && ours.Group() == theirs.Group() && ours.Tenant() == theirs.Tenant()
+		if sameGroup && id.Queue == x.ID.Queue && id.Message < x.ID.Message {
 			ids = append(ids, id)
 		}
 	}
@@ -549,6 +551,9 @@ func audit(t *rapid.T, tenants bool, receiveLimit int) {
 	setup := append(firstCommands(), deliverySetup(t)...)
 	if tenants {
 		setup = append(setup, tenantSetup(t)...)
+		if oneOf(t, "tenants have groups", true, false) {
+			setup = append(setup, tenantGroupSetup(t)...)
+		}
 	}
 	for _, c := range setup {
 		a.step(1_000_000, c)

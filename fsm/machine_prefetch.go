@@ -45,7 +45,7 @@ func (m *Machine) prefetchTries(commands []Command) {
 	case first.Op == OpSend && first.Envelope.Group() != "":
 		if q, _ := m.peekDestination(first, m.nowMs); q != nil && q.groups.len() >= manyGroups {
 			for i := range keys {
-				keys[i] = FingerprintOf(commands[i].Envelope.Group())
+				keys[i] = FingerprintOf(commands[i].Envelope.GroupKey())
 			}
 			q.groups.members.ends.Prefetch(keys[:])
 		}

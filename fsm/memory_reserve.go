@@ -102,12 +102,14 @@ func (m *Machine) ration(nowMs int64, c *Command, receiptFits bool) uint32 {
 		}
 		return m.spare(q.keyed.byNumber.Len())
 	case OpAckAndSend:
+		allowed := uint32(MaxReceiveCount)
 		if c.Envelope.Group() != "" {
-			return m.spare(q.groups.len())
+			allowed = m.spare(q.groups.len())
 		}
 		if c.Envelope.Tenant() != "" {
-			return m.spare(q.tenants.len())
+			allowed = min(allowed, m.spare(q.tenants.len()))
 		}
+		return allowed
 	case OpDeadLetter, OpWork:
 		// Moving a message to another queue needs memory to record where it came from (its [Origin]). A move can
 		// also divide an ordered group, or a sequence of adjacent payloads (a [run]), between two queues. Each

@@ -70,6 +70,7 @@ func TestReserveCoversEveryState(t *testing.T) {
 		{"one queue", 1, 0, 0}, {"small queues", 128, 0, 0}, {"tiny queues", n / 4, 0, 0}, {"interleaved groups", 1, 100, 0}, {"a group each", 1, n, 0},
 		{"interleaved tenants", 1, 0, 100}, {"a tenant each", 1, 0, n}, {"tiny queues with tenants", n / 4, 0, n}, {"compressed", 1, 0, 0},
 		{"priorities", 1, 0, 0}, {"priorities and tiny queues", n / 4, 0, 0}, {"priorities and groups", 1, n, 0}, {"priorities and tenants", 1, 0, 100},
+		{"tenants with interleaved groups", 1, 100, 10}, {"a tenant and a group each", 1, n, n}, {"priorities, tenants and groups", 1, n, 100},
 	} {
 		c := &churn{load: newLoad(t), random: rand.New(rand.NewPCG(1, 2)), tokens: make([]fsm.Token, 0, n)}
 		c.stepMs = yearMs / 20 / int64(n/50+tt.queues)
@@ -94,7 +95,7 @@ func TestReserveCoversEveryState(t *testing.T) {
 				s.Envelope = envelope(strconv.Itoa(i%tt.groups), nil)
 			}
 			if tt.tenants > 0 {
-				s = withTenant(s, tenantNumber(i%tt.tenants))
+				s = inTenant(s, tenantNumber(i%tt.tenants))
 			}
 			if prioritized {
 				s.Priority = uint8(1 + i%fsm.MaxPriority)

@@ -105,6 +105,10 @@ func TestBacklogMemory(t *testing.T) {
 		{"in a group each", 40 + 200, func(l *load) { l.fill(n, n) }},
 		{"of one tenant", 35, func(l *load) { l.fillTenants(n, 1) }},
 		{"of 100 tenants", 35, func(l *load) { l.fillTenants(n, 100) }},
+		{"in 100 groups of 10 tenants", 45, func(l *load) {
+			l.apply(fsm.AdoptRules(fsm.LastVersion, false))
+			l.each(n, func(i int) fsm.Command { return sendIn(tenantNumber(i%10), strconv.Itoa(i%100), "") })
+		}},
 		{"of a tenant each", 35 + 100, func(l *load) { l.fillTenants(n, n) }},
 	} {
 		l := newLoad(t)

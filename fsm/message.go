@@ -7,7 +7,7 @@ type message struct {
 	firstVisibleMs  int64        // the start of retention (see [message.firstVisible]); 0 if stored before log version [VisibleFirst]
 	dueMs           int64        // when it becomes visible, when its lease expires (0: never), or when it failed (0: unknown)
 	firstReceivedMs int64        // when it was first received under log version [DeliveryOptions] or later; 0 if it has not been
-	group           *Fingerprint // nil if ungrouped
+	group           *Fingerprint // of [Envelope.GroupKey]; nil if ungrouped
 	// change is the value that the queue's change counter had when this message last changed. A bulk job uses
 	// it to exclude the messages that changed after the job's cutoff (see [Point]).
 	change           uint64

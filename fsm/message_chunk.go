@@ -26,7 +26,7 @@ type chunk struct {
 	numbers        []uint16
 	createdAfterMs []uint32
 	groups         []*Fingerprint // nil in a chunk of ungrouped messages
-	tenants        []tenantID     // nil in a chunk of messages without a tenant
+	tenants        []tenantID     // nil until the chunk gets a message with a tenant
 }
 
 // noChunk is the empty chunk that all queues share. A machine changes a chunk in
@@ -56,14 +56,17 @@ func (k *chunk) push(number uint64, x *message) {
 	if k.saved != nil {
 		k.saved = append(k.saved, x.payload.saved)
 	}
+	if k.tenants == nil && x.tenant != 0 {
+		k.tenants = make([]tenantID, len(k.numbers), cap(k.numbers))
+	}
+	if k.tenants != nil {
+		k.tenants = append(k.tenants, x.tenant)
+	}
 	k.payloads = append(k.payloads, [2]uint32{x.payload.bytes, x.payload.sum})
 	k.numbers = append(k.numbers, uint16(number-k.number))
 	k.createdAfterMs = append(k.createdAfterMs, uint32(x.createdAtMs-k.createdAtMs))
 	if x.group != nil {
 		k.groups = append(slices.Grow(k.groups, cap(k.numbers)-len(k.groups)), x.group)
-	}
-	if x.tenant != 0 {
-		k.tenants = append(slices.Grow(k.tenants, cap(k.numbers)-len(k.tenants)), x.tenant)
 	}
 }
 

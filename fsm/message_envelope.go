@@ -19,7 +19,7 @@ const (
 	MaxAttributeNameChars = 256
 )
 
-// Envelope holds a message's group or tenant, its attributes and its protocol data. The zero value is an
+// Envelope holds a message's tenant and group, its attributes and its protocol data. The zero value is an
 // empty envelope.
 //
 // An envelope is stored in front of its message's payload. It is therefore checksummed, written to disk
@@ -29,16 +29,26 @@ type Envelope struct {
 	// binary is the encoded envelope. It consists of these parts, in order:
 	//
 	//   - The total length of the remaining parts.
-	//   - The label, which is empty, a group's name, or tenantMark followed by a tenant's name.
+	//   - The label, which names the tenant and the group; see [labelOf].
 	//   - The number of attributes.
 	//   - The name and value of each attribute, sorted by name.
 	//   - Opaque protocol data, which takes up any remaining bytes.
 	binary string
 }
 
-// tenantMark is the prefix that marks an envelope's label as a tenant's name. Without the prefix, the
-// label names a message group. The prefix is unambiguous, because a group's name cannot contain a space.
+// tenantMark sets off a tenant's name in a label. It is unambiguous, because no name can contain a space.
 const tenantMark = " "
+
+// labelOf returns "group", " tenant" or " tenant group", depending on which of the names are not empty.
+func labelOf(tenant, group string) string {
+	switch {
+	case tenant == "":
+		return group
+	case group == "":
+		return tenantMark + tenant
+	}
+	return tenantMark + tenant + tenantMark + group
+}
 
 // emptyBody is the encoding of an envelope that has no label, attributes or protocol data, without the
 // leading total length. Its two bytes are the length of the label and the number of attributes.
@@ -88,20 +98,52 @@ func (e Envelope) Len() int { return len(e.binary) }
 // Fingerprint returns a hash that is equal for equal envelopes.
 func (e Envelope) Fingerprint() Fingerprint { return FingerprintOf(e.binary) }
 
-// Group returns the name of the message's group, or "" if it has none.
+// Group returns the name of the message's group, or "" if it has none. Two tenants can use the same name, so
+// compare groups by [Envelope.GroupKey].
 func (e Envelope) Group() string {
-	if label := e.label(); !strings.HasPrefix(label, tenantMark) {
-		return label
-	}
-	return ""
+	_, group := e.names()
+	return group
 }
 
 // Tenant returns the name of the message's tenant, or "" if it has none.
 func (e Envelope) Tenant() string {
-	if name, ok := strings.CutPrefix(e.label(), tenantMark); ok {
-		return name
+	tenant, _ := e.names()
+	return tenant
+}
+
+// GroupKey returns a text that identifies a tenant's group, or "" if the group is empty. The tenant may be empty.
+func GroupKey(tenant, group string) string {
+	if group == "" {
+		return ""
 	}
-	return ""
+	return labelOf(tenant, group)
+}
+
+// GroupKey returns the [GroupKey] of the message's tenant and group, without allocating.
+func (e Envelope) GroupKey() string {
+	if e.Group() == "" {
+		return ""
+	}
+	return e.label()
+}
+
+func (e Envelope) names() (tenant, group string) {
+	label, hasTenant := strings.CutPrefix(e.label(), tenantMark)
+	if !hasTenant {
+		return "", label
+	}
+	tenant, group, _ = strings.Cut(label, tenantMark)
+	return tenant, group
+}
+
+// validTenantLabel reports whether the names in a label with a tenant are valid.
+func (e Envelope) validTenantLabel() bool {
+	label, hasTenant := strings.CutPrefix(e.label(), tenantMark)
+	if !hasTenant || label == "" {
+		return true
+	}
+	tenant, group, hasGroup := strings.Cut(label, tenantMark)
+	return ValidTenant(tenant) && (!hasGroup || ValidGroup(group))
 }
 
 func (e Envelope) label() string {
@@ -114,19 +156,17 @@ func (e Envelope) label() string {
 }
 
 // WithTenant returns a copy of e with the given tenant. If name is empty, it returns e unchanged. It
-// returns an error if the name is invalid or e has a group.
+// returns an error if the name is invalid.
 func (e Envelope) WithTenant(name string) (Envelope, error) {
 	switch {
 	case name == "":
 		return e, nil
 	case !ValidTenant(name):
 		return Envelope{}, fmt.Errorf("a tenant must be 1 to %d printable ASCII characters without spaces", MaxGroupBytes)
-	case e.Group() != "":
-		return Envelope{}, errors.New("a message cannot have both a tenant and a group")
 	}
 	body, _ := cutString(e.binary)
 	_, rest := cutString(cmp.Or(body, emptyBody))
-	return Envelope{string(appendString(nil, string(appendString(nil, tenantMark+name))+rest))}, nil
+	return Envelope{string(appendString(nil, string(appendString(nil, labelOf(name, e.Group())))+rest))}, nil
 }
 
 // Attributes returns the message's attributes in a new map, or nil if it has none.

@@ -31,9 +31,23 @@ func TestInvalidTenantsAreRefused(t *testing.T) {
 			t.Errorf("the tenant %q was accepted", name)
 		}
 	}
-	inGroup := envelope("g", nil)
-	if _, err := inGroup.WithTenant("acme"); err == nil || inGroup.Tenant() != "" {
-		t.Error("a message has both a group and a tenant")
+}
+
+func TestEachTenantHasItsOwnGroupKeys(t *testing.T) {
+	names := []string{"", "a", "b", "ab", "a/b", strings.Repeat("~", fsm.MaxGroupBytes)}
+	seen := map[string]bool{}
+	for _, tenant := range names {
+		for _, group := range names {
+			e, err := envelope(group, map[string]string{"k": "v"}).WithTenant(tenant)
+			if err != nil || e.Tenant() != tenant || e.Group() != group || e.Attributes()["k"] != "v" {
+				t.Fatalf("the tenant %q and the group %q give the envelope %q (error: %v)", tenant, group, e, err)
+			}
+			key := e.GroupKey()
+			if key != fsm.GroupKey(tenant, group) || (key == "") != (group == "") || key != "" && seen[key] {
+				t.Errorf("the tenant %q and the group %q have the key %q", tenant, group, key)
+			}
+			seen[key] = true
+		}
 	}
 }
 

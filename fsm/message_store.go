@@ -9,11 +9,11 @@ import "github.com/spoolraft/spoolraft/fsm/internal/table"
 type messageStore struct {
 	untouched  untouched // the untouched messages that have no group or tenant
 	grouped    untouched // the untouched messages that have a group
-	named      untouched // the untouched messages that have a tenant
+	named      untouched // the untouched messages that have a tenant and no group
 	others     touched
 	ready      waitingIndex // the waiting messages in the others field that have no group or tenant
 	queued     waitingIndex // the waiting messages in the others field that have a group
-	namedReady waitingIndex // the waiting messages in the others field that have a tenant
+	namedReady waitingIndex // the waiting messages in the others field that have a tenant and no group
 	failed     timeline     // the failed messages, all at time 0 and thus ordered by number
 }
 
@@ -129,7 +129,7 @@ func (m *messageStore) has(number uint64) bool {
 
 // minUntouched returns the lowest-numbered message among those that are unchanged since they were sent and
 // had no delay (see [message.isUntouched]). Three stores hold such messages: one for those with a group,
-// one for those with a tenant, and one for the rest.
+// one for those with only a tenant, and one for the rest.
 func (m *messageStore) minUntouched() (number uint64, x message, ok bool) {
 	number, x, ok = m.untouched.min()
 	for _, u := range [...]*untouched{&m.grouped, &m.named} {
@@ -230,7 +230,7 @@ func (m *messageStore) visible(nowMs int64) int {
 // visiblePlain counts the visible messages that have neither a group nor a tenant.
 func (m *messageStore) visiblePlain(nowMs int64) int { return m.untouched.count + m.ready.dueBy(nowMs) }
 
-// visibleNamed counts the visible messages that have a tenant.
+// visibleNamed counts the visible messages that have a tenant and no group.
 func (m *messageStore) visibleNamed(nowMs int64) int {
 	return m.named.count + m.namedReady.dueBy(nowMs)
 }
@@ -242,7 +242,7 @@ func (m *messageStore) firstWaiting() (timed, bool) { return firstOf(&m.untouche
 // group blocks its delivery.
 func (m *messageStore) firstQueued() (timed, bool) { return firstOf(&m.grouped, &m.queued) }
 
-// firstNamed returns the message that becomes visible first among those that have a tenant.
+// firstNamed returns the message that becomes visible first among those that have a tenant and no group.
 func (m *messageStore) firstNamed() (timed, bool) { return firstOf(&m.named, &m.namedReady) }
 
 func firstOf(u *untouched, others *waitingIndex) (timed, bool) {

@@ -267,7 +267,8 @@ func (r *Result) Withhold() (unread, behind []Token) {
 			unread, afterUnread = append(unread, lease(d.ID, d.Moves)), true
 			continue
 		}
-		if group := d.Publication.GroupOf(d.Envelope); group != "" && (afterUnread || group == blocked) {
+		isGrouped := d.Publication.GroupOf(d.Envelope) != ""
+		if group := d.Envelope.GroupKey(); isGrouped && (afterUnread || group == blocked) {
 			behind, blocked = append(behind, lease(d.ID, d.Moves)), group
 		} else {
 			kept = append(kept, d)

@@ -220,7 +220,7 @@ type Query struct {
 	// Follow makes QueryInspect accept a handle whose message has changed state since.
 	Follow bool `json:",omitempty"`
 
-	Group  string      `json:",omitempty"` // only this group's messages; "": all
+	Group  string      `json:",omitempty"` // only the messages of this group of Tenant; "": all
 	IDs    []MessageID `json:",omitempty"`
 	Stable bool        `json:",omitempty"` // each of the IDs is a [StableID]
 	Scan   bool        `json:",omitempty"`

@@ -22,7 +22,7 @@ const (
 	CauseGroupOrder        Cause = "group_order"               // Count
 	CauseLeased            Cause = "leased"                    // Message, SinceMs, Count of leases
 	CauseUnacked           Cause = "unacked"                   // SinceMs
-	CauseDebounced         Cause = "debounced"                 // Name of the group, SinceMs
+	CauseDebounced         Cause = "debounced"                 // Name and Tenant of the group, SinceMs
 	CauseRateLimit         Cause = "rate_limit"                // Count of ready messages, SinceMs, UntilMs
 	CauseTenantLimit       Cause = "tenant_limit"              // Name of a tenant, Count of its leases, SinceMs
 	CauseNoConsumer        Cause = "no_consumer"               // Count of ready messages, SinceMs
@@ -50,6 +50,7 @@ type Finding struct {
 	Severity Severity
 	Queue    string
 	Name     string       `json:",omitempty"`
+	Tenant   string       `json:",omitempty"`
 	Count    uint64       `json:",omitempty"`
 	SinceMs  int64        `json:",omitempty"`
 	UntilMs  int64        `json:",omitempty"`

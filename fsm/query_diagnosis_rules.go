@@ -266,7 +266,7 @@ func (e *examination) checkProgress() {
 		e.note(Finding{Cause: CauseUnacked, Severity: SeverityWarning, SinceMs: e.q.lastReceiveMs - e.stats.UnackedMs})
 	}
 	if starving := e.stats.Starving; starving.PostponedMs > 0 {
-		e.note(Finding{Cause: CauseDebounced, Severity: SeverityWarning, Name: starving.Group, SinceMs: e.nowMs - starving.PostponedMs})
+		e.note(Finding{Cause: CauseDebounced, Severity: SeverityWarning, Name: starving.Group, Tenant: starving.Tenant, SinceMs: e.nowMs - starving.PostponedMs})
 	}
 }
 

@@ -134,6 +134,7 @@ func page(t *rapid.T) fsm.Query {
 		q.Queue = oneOf(t, "queue", queueNames...)
 		q.State = fsm.MessageState(rapid.IntRange(0, 5).Draw(t, "state"))
 		q.Group = oneOf(t, "group", "", "g", "h")
+		q.Tenant = oneOf(t, "tenant", "", "", "x")
 		q.AfterMessage = oneOf[uint64](t, "after", 0, 1, 2, 3, 4, math.MaxUint64)
 		return q
 	}

@@ -172,7 +172,7 @@ func (q *queue) deliveryStats(s *Stats, nowMs int64) {
 		}
 		return first.atMs
 	}
-	s.Groups, s.ReadyGroups, s.FailedGroups = uint64(q.groups.len()), uint64(q.groups.ready.dueBy(nowMs)), uint64(q.groups.failed)
+	s.Groups, s.ReadyGroups, s.FailedGroups = uint64(q.groups.len()), uint64(q.groups.ready.dueBy(nowMs)+q.groups.named.dueBy(nowMs)), uint64(q.groups.failed)
 	s.LastReceiveMs, s.DeliverableSinceMs = q.lastReceiveMs, due(q.firstReady())
 	visibleMs := earlier(due(q.messages.firstWaiting()), due(q.messages.firstQueued()))
 	visibleMs = earlier(visibleMs, due(q.messages.firstNamed()))
@@ -280,7 +280,7 @@ func (q *queue) ascendListed(query *Query, yield func(uint64, message) bool) {
 		q.messages.ascendLikely(query.State, query.AfterMessage+1, yield)
 		return
 	}
-	group, members := new(FingerprintOf(query.Group)), &q.groups.members
+	group, members := new(FingerprintOf(GroupKey(query.Tenant, query.Group))), &q.groups.members
 	for number := members.after(group, query.AfterMessage); number != 0; number = members.after(group, number) {
 		if x, _ := q.messages.get(number); !yield(number, x) {
 			return

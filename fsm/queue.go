@@ -61,7 +61,7 @@ type queue struct {
 
 	ungroupedGrantMs int64 // when a coalescing queue last delivered a message without a group, or 0
 
-	ranked      ranking // the waiting messages that have a priority and no group
+	ranked      ranking // the waiting messages with a priority that have no group, or are the head of a named tenant's group
 	prioritized int     // the number of messages in any state that have a priority
 
 	exhausted  timeline // messages that failed because a lease expired, ordered by failure time
@@ -235,17 +235,22 @@ func (q *queue) digest() uint64 {
 // location. The tenant is empty for a message without a tenant. For a copy of a publish, call
 // [queue.addCopy] first.
 func (q *queue) insert(number uint64, x message, tenant, text string, placed *Placed, origin *Origin) {
+	q.addToTenant(number, &x, tenant)
 	if x.group != nil {
-		q.groups.add(number, &x)
+		q.addToGroup(number, &x)
 	}
-	q.insertOutsideGroups(number, x, tenant, text, placed, origin)
+	q.insertOutsideGroups(number, x, text, placed, origin)
 }
 
-// insertOutsideGroups is like [queue.insert], but leaves q.groups to the caller.
-func (q *queue) insertOutsideGroups(number uint64, x message, tenant, text string, placed *Placed, origin *Origin) {
+// addToTenant counts a new message for its tenant, if it has one, and sets x.tenant.
+func (q *queue) addToTenant(number uint64, x *message, tenant string) {
 	if tenant != "" {
-		x.tenant = q.tenants.add(tenant, number, &x)
+		x.tenant = q.tenants.add(tenant, number, x)
 	}
+}
+
+// insertOutsideGroups is like [queue.insert], but leaves q.groups and q.tenants to the caller.
+func (q *queue) insertOutsideGroups(number uint64, x message, text string, placed *Placed, origin *Origin) {
 	q.messages.add(number, x)
 	q.addOrigin(number, origin)
 	if c, _ := q.copyOf(number); !c.shares {
@@ -268,7 +273,7 @@ func (q *queue) replaceGranted(number uint64, old, x message, grantedMs int64) m
 	q.unindex(number, old)
 	q.messages.replace(number, old, x)
 	if x.group != nil {
-		q.groups.replace(number, &old, &x)
+		q.replaceInGroup(number, &old, &x)
 	}
 	if x.tenant != 0 {
 		q.tenants.replace(number, &old, &x, grantedMs)
@@ -301,7 +306,7 @@ func (q *queue) countChange(x *message) {
 // than that.
 func (q *queue) remove(number uint64, x message, d departure) {
 	if x.group != nil {
-		if head, successor := q.groups.remove(number, &x, d.atMs, &q.messages); successor.state == StateFailed {
+		if head, successor := q.removeFromGroup(number, &x, d.atMs); successor.state == StateFailed {
 			q.indexFailure(head, &successor)
 		}
 	}

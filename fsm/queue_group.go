@@ -6,8 +6,9 @@ import "github.com/spoolraft/spoolraft/fsm/internal/tree"
 // head can start a delivery, so receives never examine the blocked messages behind it.
 type groups struct {
 	members members
-	ready   readyHeads
-	failed  int // number of failed heads
+	ready   readyHeads // the waiting heads without a tenant
+	named   timeline   // the waiting heads with a tenant, by when they are ready
+	failed  int        // number of failed heads
 
 	// unblocked maps a message's number to the latest time at which an earlier message of its group was
 	// removed. The head of a group counts as ready no earlier than that time.
@@ -20,82 +21,101 @@ type groups struct {
 }
 
 func newGroups(epoch uint64) groups {
-	return groups{members: newMembers(), ready: readyHeads{newTimeline(epoch), newRanking(epoch)}, unblocked: tree.NewMap[uint64, int64]()}
+	return groups{members: newMembers(), ready: readyHeads{newTimeline(epoch), newRanking(epoch)}, named: newTimeline(epoch), unblocked: tree.NewMap[uint64, int64]()}
 }
 
 // fork returns a copy that can change while g stays as it is.
 func (g *groups) fork(epoch uint64) groups {
 	c := *g
 	c.members, c.ready, c.unblocked = g.members.fork(), g.ready.fork(epoch), g.unblocked.Copy()
+	c.named = g.named.fork(epoch)
 	return c
 }
 
 func (g *groups) len() int { return g.members.ends.Len() }
 
-// add appends a message to its group. The messages of a group share one pointer to the group's
-// [Fingerprint], and add sets x.group to that pointer.
-func (g *groups) add(number uint64, x *message) {
+// addToGroup appends a message to its group. The messages of a group share one pointer to the group's
+// [Fingerprint], and addToGroup sets x.group to that pointer.
+func (q *queue) addToGroup(number uint64, x *message) {
 	var head bool
-	if x.group, head = g.members.add(x.group, number); head {
-		g.indexHead(number, x)
+	if x.group, head = q.groups.members.add(x.group, number); head {
+		q.indexHead(number, x)
 	}
 }
 
-func (g *groups) replace(number uint64, old, x *message) {
-	if g.members.head(x.group) == number {
-		g.unindexHead(number, old)
-		g.indexHead(number, x)
+func (q *queue) replaceInGroup(number uint64, old, x *message) {
+	keepsPlace := old.state == x.state && old.dueMs == x.dueMs // Its tenant then keeps its turn too.
+	if !keepsPlace && q.groups.members.head(x.group) == number {
+		q.unindexHead(number, old)
+		q.indexHead(number, x)
 	}
 }
 
-// replaceLast puts the new message x in the place of old, which is visible and the last of their group.
-func (g *groups) replaceLast(last uint64, old *message, number uint64, x *message) {
-	head := g.members.replaceLast(old.group, last, number)
-	if head {
-		g.unindexHead(last, old)
+// replaceLastOfGroup puts the new message x in the place of old, which is visible and the last of their group.
+func (q *queue) replaceLastOfGroup(last uint64, old *message, number uint64, x *message) {
+	g := &q.groups
+	unblockedMs, _ := g.unblocked.Get(last)
+	g.addUnblocked(number, unblockedMs)
+	if head := g.members.replaceLast(old.group, last, number); head {
+		q.indexHead(number, x) // In this order, the tenant keeps its turn.
+		q.unindexHead(last, old)
 	}
-	g.addUnblocked(number, g.takeUnblocked(last))
-	if head {
-		g.indexHead(number, x)
-	}
+	g.takeUnblocked(last)
 }
 
-// remove takes a message out of its ordered group. The time of the removal is atMs, and later messages of
-// the group count as ready for delivery no earlier than that. If the message was the first of its group
-// and others remain, remove returns the new first message and its number.
-func (g *groups) remove(number uint64, x *message, atMs int64, all *messageStore) (uint64, message) {
+// removeFromGroup takes a message out of its ordered group. The time of the removal is atMs, and later messages
+// of the group count as ready for delivery no earlier than that. If the message was the first of its group
+// and others remain, removeFromGroup returns the new first message and its number.
+func (q *queue) removeFromGroup(number uint64, x *message, atMs int64) (uint64, message) {
+	g := &q.groups
 	next, head := g.members.remove(x.group, number)
 	if head {
-		g.unindexHead(number, x)
+		q.unindexHead(number, x)
 	}
 	atMs = max(atMs, g.takeUnblocked(number))
 	if next == 0 {
 		return 0, message{}
 	}
+	if x.tenant != 0 { // A shortened retention dates expiries back, which [tenant.postpone] does not allow for.
+		atMs = max(atMs, q.lastReceiveMs)
+	}
 	g.addUnblocked(next, max(atMs, g.takeUnblocked(next)))
 	if !head {
 		return 0, message{}
 	}
-	successor, _ := all.get(next)
-	g.indexHead(next, &successor)
+	successor, _ := q.messages.get(next)
+	q.indexHead(next, &successor)
 	return next, successor
 }
 
-func (g *groups) indexHead(number uint64, x *message) {
-	switch x.state {
-	case StateVisible:
-		g.ready.add(x, g.readyAt(number, x))
-	case StateFailed:
+// indexHead lists the head of a group. A named tenant has a waiting head among its messages without a group.
+func (q *queue) indexHead(number uint64, x *message) {
+	g := &q.groups
+	switch {
+	case x.state == StateFailed:
 		g.failed++
+	case x.state == StateVisible && x.tenant == 0:
+		g.ready.add(x, g.readyAt(number, x))
+	case x.state == StateVisible:
+		ready := g.readyAt(number, x)
+		g.named.Set(ready)
+		q.ranked.add(x, ready)
+		q.tenants.addHead(x.tenant, ready)
 	}
 }
 
-func (g *groups) unindexHead(number uint64, x *message) {
-	switch x.state {
-	case StateVisible:
-		g.ready.drop(x, g.readyAt(number, x))
-	case StateFailed:
+func (q *queue) unindexHead(number uint64, x *message) {
+	g := &q.groups
+	switch {
+	case x.state == StateFailed:
 		g.failed--
+	case x.state == StateVisible && x.tenant == 0:
+		g.ready.drop(x, g.readyAt(number, x))
+	case x.state == StateVisible:
+		ready := g.readyAt(number, x)
+		g.named.Delete(ready)
+		q.ranked.drop(x, ready)
+		q.tenants.dropHead(x.tenant, ready)
 	}
 }
 
@@ -128,7 +148,10 @@ func unblockedDigest(number uint64, atMs int64) uint64 {
 func (q *queue) firstReady() (timed, bool) {
 	first, ok := q.firstUnnamed()
 	if named, some := q.messages.firstNamed(); some && (!ok || lessTimed(named, first)) {
-		return named, true
+		first, ok = named, true
+	}
+	if head, some := q.groups.named.Min(); some && (!ok || lessTimed(head, first)) {
+		return head, true
 	}
 	return first, ok
 }

@@ -3,7 +3,7 @@ package fsm
 import "github.com/spoolraft/spoolraft/fsm/internal/table"
 
 // readyHeads orders the visible and delayed heads of groups by when they are ready for delivery. Each head is
-// in one of two indexes. A grouped message has no tenant, so the ranking has one lane for each priority in use.
+// in one of two indexes. These heads have no tenant, so the ranking has one lane for each priority in use.
 type readyHeads struct {
 	plain  timeline
 	ranked ranking

@@ -201,7 +201,7 @@ func (q *queue) open(r *response, c *Command) bool {
 // would fill the response.
 func (q *queue) chooseNext(next *choice, c *Command, r *response, last bool) {
 	next.why, next.run = byGroup, next.run+1
-	if wantsRun := next.x.group != nil && next.run < c.PerGroup; wantsRun && !q.coalesces() && !q.limited(q.load(0)) {
+	if wantsRun := next.x.group != nil && next.run < c.PerGroup; wantsRun && !q.coalesces() && !q.limited(q.load(next.x.tenant)) {
 		next.number, next.x, next.found = q.visibleSuccessor(next.x.group, next.number, r.nowMs, r.work)
 		if next.found && (next.x.suspicion == 0 || r.instant) {
 			return
@@ -319,7 +319,7 @@ func (q *queue) delivery(number uint64, x *message) Delivery {
 // deliverable counts the visible messages that are first in their group or have no group. The count
 // includes messages whose tenant has reached its limit of concurrent leases.
 func (q *queue) deliverable(nowMs int64) int {
-	return q.deliverableUnnamed(nowMs) + q.messages.visibleNamed(nowMs)
+	return q.deliverableUnnamed(nowMs) + q.messages.visibleNamed(nowMs) + q.groups.named.dueBy(nowMs)
 }
 
 func (q *queue) deliverableUnnamed(nowMs int64) int {

@@ -131,7 +131,7 @@ func (m *Machine) enqueue(q *queue, c *Command) Result {
 	return Result{ID: MessageID{q.number, number}, Targets: targets, Ungrouped: q.coalesces() && c.Envelope.Group() == ""}
 }
 
-// store inserts the command's message into a queue.
+// store inserts the command's message into a queue. The group is the envelope's, or empty for a copy that leaves it.
 func (m *Machine) store(q *queue, number uint64, c *Command, text string, payload payloadLayout, delaySeconds uint32, group string) {
 	x := message{
 		payload:     payload,
@@ -144,7 +144,7 @@ func (m *Machine) store(q *queue, number uint64, c *Command, text string, payloa
 		x.firstVisibleMs = x.dueMs
 	}
 	if group != "" {
-		x.group = new(FingerprintOf(group))
+		x.group = new(FingerprintOf(c.Envelope.GroupKey()))
 	}
 	q.forgetExpiredTenants(m.nowMs)
 	q.insertLatest(number, x, group, c.Envelope.Tenant(), text, nil, nil, m.nowMs)

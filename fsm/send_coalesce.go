@@ -54,9 +54,10 @@ func (q *queue) insertLatest(number uint64, x message, group, tenant, text strin
 	}
 	x.group, x.priority = old.group, max(x.priority, old.priority)
 	q.watchReplacement(group, last, &old, number, nowMs)
-	q.groups.replaceLast(last, &old, number, &x)
+	q.addToTenant(number, &x, tenant) // The tenant must not lose its account with old, which may be its only message.
+	q.replaceLastOfGroup(last, &old, number, &x)
 	q.removeOutsideGroups(last, old, q.countReplaced(nowMs))
-	q.insertOutsideGroups(number, x, tenant, text, placed, origin)
+	q.insertOutsideGroups(number, x, text, placed, origin)
 }
 
 // ungroupedMemoryMs is how long the delivery of a message without a group counts as recent. Consumers that keep up leave

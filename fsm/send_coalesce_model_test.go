@@ -53,6 +53,7 @@ func TestCoalescingIsLikeTheModel(t *testing.T) {
 			fsm.AdoptRules(fsm.LastVersion, false), deadLetters, {Op: fsm.OpDeleteQueue, Spool: fsm.DefaultSpool, Queue: "a"}, create("a", "b"),
 		}})
 		r.author.delivery = true
+		r.author.tenants = oneOf(t, "tenants", true, false)
 		for range 3 {
 			for range rapid.IntRange(4, 12).Draw(t, "batches") {
 				r.batch(t)

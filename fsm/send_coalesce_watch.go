@@ -20,6 +20,7 @@ type Watch struct {
 
 // Starvation describes a debounced group that new sends keep from running.
 type Starvation struct {
+	Tenant      string `json:",omitempty"`
 	Group       string
 	PostponedMs int64 // by how much the sends have postponed it, at least
 }
@@ -56,5 +57,5 @@ func (q *queue) starvation(nowMs int64) Starvation {
 	if !waits || q.settings.Paused || postponedMs < max(starvationDelays*delayMs, leastStarvationMs) {
 		return Starvation{}
 	}
-	return Starvation{q.watch.Group, postponedMs}
+	return Starvation{q.tenants.name(x.tenant), q.watch.Group, postponedMs}
 }

@@ -133,7 +133,7 @@ func (b *Builder) AddMessage(r MessageRecord) error {
 		r.Retries > MaxMaxRetries, r.LeaseMaxRetries > MaxMaxRetries, !r.fits(), !r.Origin.valid(), !validReason(r.Reason),
 		r.Publication != nil && (!ValidTopicName(r.Publication.Topic) || b.m.rules < SubscriptionOptions && r.Publication.Form() > formSNS),
 		r.Change > q.changes, r.UnblockedAtMs != 0 && r.Group == Fingerprint{}, r.ReceiveKey != Fingerprint{} && r.State != StatePending,
-		r.Tenant != "" && (!ValidTenant(r.Tenant) || r.Group != Fingerprint{}), r.TurnMs > b.m.nowMs,
+		r.Tenant != "" && (!ValidTenant(r.Tenant) || r.Group != Fingerprint{} && b.m.rules < TenantGroups), r.TurnMs > b.m.nowMs,
 		!r.Share.valid(b.m.nowMs), r.Suspicion > suspectedOnLastAttempt, r.Sheltered && r.State == StatePending && r.DueMs == 0,
 		r.Spared && r.Moves == 0, r.Priority > MaxPriority:
 		return fmt.Errorf("message %d of queue %d has an impossible state", r.Number, q.number)

@@ -82,7 +82,7 @@ type MessageRecord struct {
 	Change            uint64 // the value of [QueueRecord.Changes] when this message last changed
 	FirstReceivedAtMs int64
 	Reason            string
-	Group             Fingerprint // zero if ungrouped
+	Group             Fingerprint // of [Envelope.GroupKey]; zero if ungrouped
 	UnblockedAtMs     int64       // when an earlier message of this message's group was last removed, or 0
 	ReceiveKey        Fingerprint // if leased, the idempotency key of the receive that leased the message, or zero
 	Position          uint32      // the message's index among those that were leased under ReceiveKey
@@ -106,11 +106,11 @@ type MessageRecord struct {
 	// payload and may not be in memory.
 	//
 	// TurnMs is when that tenant last got a lease, which determines its position in the tenants' delivery
-	// order. It is set only in the tenant's earliest waiting message, and only if that message was already
-	// visible when the lease was granted.
+	// order. It is set only in the tenant's next message, and only if that message was already
+	// ready when the lease was granted.
 	Tenant string
 	TurnMs int64
-	// Share is set in the tenant's earliest waiting message, or in all of its messages if none is waiting.
+	// Share is set in the tenant's next message, or in all of its messages if it has no next one.
 	Share Share
 
 	Sheltered bool // see [ShelteredLeases]

@@ -19,12 +19,14 @@ type tenant struct {
 	waiting, pending, failed uint64
 	share                    Share
 
-	// The following fields are zero unless the tenant has a waiting (visible or delayed) message.
-	candidate timed // the waiting message with the earliest visibility time
-	// turnMs orders tenants with equally many leases. It is the later of the candidate's visibility time and
+	// The following fields are zero unless the tenant has a message in [tenants.unblocked].
+	candidate timed // the one of those messages that is ready first
+	// turnMs orders tenants with equally many leases. It is the later of the candidate's ready time and
 	// the time at which the tenant last got a lease.
 	turnMs int64
 }
+
+func (t *tenant) hasCandidate() bool { return t.candidate.number != 0 }
 
 func (t *tenant) turn() turn { return turn{t.pending, t.turnMs, t.candidate.number} }
 
@@ -34,8 +36,10 @@ type tenants struct {
 	ids     tree.Map[string, tenantID]
 	lastID  tenantID
 	records table.Table[tenantRow, string]
-	waiting table.Table[[3]uint64, struct{}] // waiting (visible or delayed) messages, ordered by tenant, visibility time and message number
-	turns   table.Table[[3]uint64, struct{}] // the tenants that have a waiting message, ordered by number of leases and then by [tenant.turnMs]
+	// unblocked has the waiting (visible or delayed) messages that have no group or are its head, ordered by tenant,
+	// ready time and message number.
+	unblocked table.Table[[3]uint64, struct{}]
+	turns     table.Table[[3]uint64, struct{}] // the tenants that have a candidate, ordered by number of leases and then by [tenant.turnMs]
 
 	// Each tenant in turns is also in one of these two; see [Share.inLine].
 	line     table.Table[[3]uint64, struct{}] // ordered by number of leases and then by [Share.rank]
@@ -51,14 +55,14 @@ func newTenants(epoch uint64, rules Version) tenants {
 	s := tenants{ids: tree.NewMap[string, tenantID](), rules: rules}
 	s.records, s.arrivals = table.New[tenantRow, string](epoch), newTimeline(epoch)
 	empty := table.New[[3]uint64, struct{}](epoch)
-	s.waiting, s.turns, s.line = empty, empty, empty
+	s.unblocked, s.turns, s.line = empty, empty, empty
 	return s
 }
 
 // fork returns a copy that can change while s stays as it is.
 func (s *tenants) fork(epoch uint64) tenants {
 	c := *s
-	c.ids, c.records, c.waiting, c.turns = s.ids.Copy(), s.records.Fork(epoch), s.waiting.Fork(epoch), s.turns.Fork(epoch)
+	c.ids, c.records, c.unblocked, c.turns = s.ids.Copy(), s.records.Fork(epoch), s.unblocked.Fork(epoch), s.turns.Fork(epoch)
 	c.line, c.arrivals = s.line.Fork(epoch), s.arrivals.fork(epoch)
 	return c
 }
@@ -141,10 +145,10 @@ func (s *tenants) remove(number uint64, x *message) {
 // grantedMs. Among tenants with equally many leases, the one with the earliest turnMs is served first, so
 // postpone raises turnMs to at least grantedMs.
 //
-// A tenant without waiting messages needs no update. When it next has a waiting message, turnMs is set to
-// that message's visibility time, which cannot be earlier than grantedMs.
+// A tenant without a candidate needs no update. When it next has one, turnMs is set to
+// that message's ready time, which cannot be earlier than grantedMs.
 func (t *tenant) postpone(grantedMs int64) {
-	if t.waiting > 0 {
+	if t.hasCandidate() {
 		t.turnMs = max(t.turnMs, grantedMs)
 	}
 }
@@ -161,11 +165,11 @@ func (s *tenants) restore(name string, turnMs int64, share Share) {
 }
 
 // saved returns what a snapshot records with a message about its tenant. The turn time and the share are
-// recorded only with the tenant's earliest waiting message, or with every message if none is waiting. The
-// turn time is 0 unless it is later than that message's visibility time.
+// recorded only with the tenant's candidate, or with every message if it has none. The
+// turn time is 0 unless it is later than that message's ready time.
 func (s *tenants) saved(number uint64, id tenantID) (name string, turnMs int64, share Share) {
 	t := s.get(id)
-	if t.waiting > 0 && t.candidate.number != number {
+	if t.hasCandidate() && t.candidate.number != number {
 		return t.name, 0, Share{}
 	}
 	if t.turnMs > t.candidate.atMs {
@@ -174,9 +178,8 @@ func (s *tenants) saved(number uint64, id tenantID) (name string, turnMs int64, 
 	return t.name, turnMs, t.share
 }
 
-// enter adds a message to its tenant's count for the message's state. If the message is waiting (visible
-// or delayed), enter also adds it to s.waiting, and updates t.candidate, the tenant's waiting message with
-// the earliest visibility time.
+// enter adds a message to its tenant's count for the message's state. A waiting message without a group
+// is unblocked at once. For one with a group, that is up to [tenants.addHead].
 func (s *tenants) enter(t *tenant, number uint64, x *message) {
 	switch x.state {
 	case StatePending:
@@ -184,11 +187,10 @@ func (s *tenants) enter(t *tenant, number uint64, x *message) {
 	case StateFailed:
 		t.failed++
 	default:
-		s.waiting.Set(&[3]uint64{uint64(t.id), uint64(x.dueMs), number}, struct{}{})
-		if at := (timed{x.dueMs, number}); t.waiting == 0 || lessTimed(at, t.candidate) {
-			t.candidate, t.turnMs = at, at.atMs
-		}
 		t.waiting++
+		if x.group == nil {
+			s.addUnblocked(t, timed{x.dueMs, number})
+		}
 	}
 }
 
@@ -200,15 +202,50 @@ func (s *tenants) leave(t *tenant, number uint64, x *message) {
 	case StateFailed:
 		t.failed--
 	default:
-		s.waiting.Remove(table.Key{First: uint64(t.id), Second: uint64(x.dueMs), Third: number})
-		if t.waiting--; t.waiting == 0 {
-			t.candidate, t.turnMs = timed{}, 0
-		} else if number == t.candidate.number {
-			next, _ := s.waiting.Ceiling(table.Key{First: uint64(t.id)})
-			t.candidate = timed{int64(next.Second), next.Third}
-			t.turnMs = max(t.turnMs, t.candidate.atMs)
+		t.waiting--
+		if x.group == nil {
+			s.dropUnblocked(t, timed{x.dueMs, number})
 		}
 	}
+}
+
+// addHead lets the waiting head of a group become its tenant's candidate. The tenant must count the message already.
+func (s *tenants) addHead(id tenantID, ready timed) {
+	was := s.get(id)
+	t := was
+	s.addUnblocked(&t, ready)
+	s.store(&was, &t)
+}
+
+// dropHead reverses [tenants.addHead].
+func (s *tenants) dropHead(id tenantID, ready timed) {
+	was := s.get(id)
+	t := was
+	s.dropUnblocked(&t, ready)
+	s.store(&was, &t)
+}
+
+func (s *tenants) addUnblocked(t *tenant, ready timed) {
+	s.unblocked.Set(&[3]uint64{uint64(t.id), uint64(ready.atMs), ready.number}, struct{}{})
+	if !t.hasCandidate() || lessTimed(ready, t.candidate) {
+		t.candidate = ready
+		t.turnMs = ready.atMs
+	}
+}
+
+func (s *tenants) dropUnblocked(t *tenant, ready timed) {
+	s.unblocked.Remove(table.Key{First: uint64(t.id), Second: uint64(ready.atMs), Third: ready.number})
+	if ready.number != t.candidate.number {
+		return
+	}
+	next, found := s.unblocked.Ceiling(table.Key{First: uint64(t.id)})
+	if !found || next.First != uint64(t.id) {
+		t.candidate = timed{}
+		t.turnMs = 0
+		return
+	}
+	t.candidate = timed{int64(next.Second), next.Third}
+	t.turnMs = max(t.turnMs, t.candidate.atMs)
 }
 
 // store replaces a tenant's old record, was, with t. It also updates the tenant's position in s.turns, the
@@ -216,11 +253,11 @@ func (s *tenants) leave(t *tenant, number uint64, x *message) {
 func (s *tenants) store(was, t *tenant) {
 	s.pending += t.pending - was.pending
 	if old, now := was.turn(), t.turn(); old != now {
-		if was.waiting > 0 {
+		if was.hasCandidate() {
 			s.turns.Remove(old.key())
 			s.content -= old.digest()
 		}
-		if t.waiting > 0 {
+		if t.hasCandidate() {
 			s.turns.Set(&[3]uint64{now.load, uint64(now.atMs), now.number}, struct{}{})
 			s.content += now.digest()
 		}
@@ -247,14 +284,14 @@ func (s *tenants) moveInLine(was, t *tenant) {
 		return
 	}
 	switch {
-	case was.waiting == 0:
+	case !was.hasCandidate():
 	case was.share.inLine(was.candidate.atMs):
 		s.line.Remove(table.Key{First: was.turn().load, Second: uint64(was.share.rank(was.pending, s.rules)), Third: was.candidate.number})
 	default:
 		s.arrivals.Delete(was.candidate)
 	}
 	switch {
-	case t.waiting == 0:
+	case !t.hasCandidate():
 	case t.share.inLine(t.candidate.atMs):
 		s.line.Set(&[3]uint64{t.turn().load, uint64(t.share.rank(t.pending, s.rules)), t.candidate.number}, struct{}{})
 	default:
@@ -271,7 +308,7 @@ func (s *tenants) adoptRules(rules Version) {
 	var r tenantRow
 	records := s.records.Seek(table.Key{})
 	for name, ok := records.Next(&r); ok; name, ok = records.Next(&r) {
-		if t := tenantFrom(&r, name); t.pending > 0 && t.waiting > 0 && t.share.inLine(t.candidate.atMs) {
+		if t := tenantFrom(&r, name); t.pending > 0 && t.hasCandidate() && t.share.inLine(t.candidate.atMs) {
 			s.line.Remove(table.Key{First: t.pending, Second: uint64(t.share.rank(t.pending, s.rules)), Third: t.candidate.number})
 			s.line.Set(&[3]uint64{t.pending, uint64(t.share.rank(t.pending, rules)), t.candidate.number}, struct{}{})
 		}
@@ -279,16 +316,16 @@ func (s *tenants) adoptRules(rules Version) {
 	s.rules = rules
 }
 
-// visible counts a tenant's visible messages.
+// visible counts a tenant's visible messages that no group blocks.
 func (s *tenants) visible(id tenantID, nowMs int64) int {
-	return s.waiting.Rank(table.Key{First: uint64(id), Second: uint64(nowMs) + 1}) - s.waiting.Rank(table.Key{First: uint64(id)})
+	return s.unblocked.Rank(table.Key{First: uint64(id), Second: uint64(nowMs) + 1}) - s.unblocked.Rank(table.Key{First: uint64(id)})
 }
 
 // bytes returns the memory size of the tables that track the queue's tenants. The size can grow even if no
-// message is added, because a message gets a row in s.waiting whenever it becomes visible or delayed
+// message is added, because a message gets a row in s.unblocked whenever it becomes visible or delayed
 // again.
 func (s *tenants) bytes() int {
-	return s.records.Bytes() + s.waiting.Bytes() + s.turns.Bytes() + s.line.Bytes() + s.arrivals.Bytes()
+	return s.records.Bytes() + s.unblocked.Bytes() + s.turns.Bytes() + s.line.Bytes() + s.arrivals.Bytes()
 }
 
 func tenantDigest(number uint64, name string) uint64 {

@@ -21,6 +21,16 @@ func withTenant(c fsm.Command, name string) fsm.Command {
 	return c
 }
 
+// inTenant returns the command with a tenant in addition to any group.
+func inTenant(c fsm.Command, name string) fsm.Command {
+	e, err := c.Envelope.WithTenant(name)
+	if err != nil {
+		panic(err)
+	}
+	c.Envelope = e
+	return c
+}
+
 func limitTenants(queue string, limit uint32) fsm.Command {
 	return fsm.Command{Op: fsm.OpUpdateQueue, Spool: fsm.DefaultSpool, Queue: queue, Patch: fsm.Patch{
 		Set: fsm.FieldTenantConcurrency, To: fsm.Settings{TenantConcurrency: limit},
@@ -33,10 +43,12 @@ func (a *author) tenantCommand(t *rapid.T) fsm.Command {
 		return limitTenants(oneOf(t, "queue", "a", "a", "b"), oneOf[uint32](t, "limit", 1, 2, 0, 3, fsm.MaxTenantConcurrency, fsm.MaxTenantConcurrency+1))
 	}
 	name := func(c fsm.Command) fsm.Command {
-		if tenant := oneOf(t, "tenant", "x", "y", "", "x", "g", ""); tenant != "" {
-			return withTenant(c, tenant)
+		tenant := oneOf(t, "tenant", "x", "y", "", "x", "g", "")
+		mayKeepGroup := a.preview.Rules() >= fsm.TenantGroups || seldom(t, "group too early", 20)
+		if tenant == "" || mayKeepGroup && !seldom(t, "no group", 4) {
+			return inTenant(c, tenant)
 		}
-		return c
+		return withTenant(c, tenant)
 	}
 	c := a.deliveryCommand(t)
 	switch c.Op {
@@ -80,6 +92,7 @@ func tenantListings() (queries []fsm.Query) {
 	}
 	for _, tenant := range []string{"x", "y"} {
 		queries = append(queries, fsm.Query{Kind: fsm.QueryMessages, Spool: fsm.DefaultSpool, Queue: "a", Tenant: tenant, AfterMessage: 1, Limit: 2})
+		queries = append(queries, fsm.Query{Kind: fsm.QueryMessages, Spool: fsm.DefaultSpool, Queue: "a", Tenant: tenant, Group: "g", Limit: 3})
 	}
 	return queries
 }
@@ -109,6 +122,35 @@ func TestTenantsAreLikeTheModel(t *testing.T) {
 	})
 }
 
+// tenantGroupSetup returns the commands that give the queue "a" a backlog in the groups of several tenants.
+func tenantGroupSetup(t *rapid.T) []fsm.Command {
+	cs := []fsm.Command{fsm.AdoptRules(fsm.LastVersion, false)}
+	for range rapid.IntRange(2, 12).Draw(t, "grouped backlog") {
+		send := aSend(t, fsm.Command{Spool: fsm.DefaultSpool, Queue: "a"})
+		send.Envelope = envelope(oneOf(t, "group", "g", "h", "g", ""), nil)
+		cs = append(cs, inTenant(send, oneOf(t, "tenant", "x", "y", "", "x")))
+	}
+	return cs
+}
+
+func TestTenantsWithGroupsAreLikeTheModel(t *testing.T) {
+	fsm.CheckProperty(t, func(t *rapid.T) {
+		r := newTrial(t)
+		r.author.tenants = true
+		r.author.adapter = oneOf(t, "adapter", false, false, true)
+		r.apply(t, fsm.Batch{Commands: slices.Concat(deliverySetup(t), tenantSetup(t), tenantGroupSetup(t))})
+		for range 3 {
+			for range rapid.IntRange(4, 12).Draw(t, "batches") {
+				r.batch(t)
+			}
+			r.restart(t)
+			r.image(t)
+			r.check(t)
+		}
+		r.end(t)
+	})
+}
+
 // TestManyTenantsAreLikeTheModel stores so many messages that the machine's containers must split their
 // chunks and tree leaves. The model is slow at that size, so the test runs only a few seeded cases instead
 // of a full property test.
@@ -121,7 +163,14 @@ func TestManyTenantsAreLikeTheModel(t *testing.T) {
 				b := fsm.Batch{NowMs: r.model.NowMs() + 3_000}
 				for i := range 200 {
 					send := fsm.Command{Op: fsm.OpSend, Spool: fsm.DefaultSpool, Queue: "a", DelaySeconds: uint32(i % 5 / 4)}
-					b.Commands = append(b.Commands, withTenant(send, strconv.Itoa((i*7+round)%tenants)))
+					tenant := strconv.Itoa((i*7 + round) % tenants)
+					if i%4 == 0 {
+						send.Envelope = envelope(strconv.Itoa(i%11), nil)
+					}
+					if i%20 == 0 { // The columns of grouped messages then have some with a tenant and some without.
+						tenant = ""
+					}
+					b.Commands = append(b.Commands, inTenant(send, tenant))
 				}
 				b.Commands = append(b.Commands, fsm.Command{Op: fsm.OpReceiveMany, Spool: fsm.DefaultSpool, Queue: "a", Count: 140, MaxBytes: 1 << 20})
 				r.image(t)
@@ -168,7 +217,7 @@ func (v view) grantable(x seenMessage) bool {
 }
 
 // auditTurns checks, one delivery at a time, that a receive obeyed the tenants' lease limit. It also
-// checks that the receive served each tenant's messages by priority, and those of a named tenant then in the
+// checks that the receive served each tenant's messages by priority, and a named tenant's ungrouped ones then in the
 // order in which they became visible. Before [fsm.FairShares], a tenant with the fewest leases must come first.
 func (a *auditor) auditTurns(v view, c *fsm.Command, r *fsm.Result) {
 	settings := v.queues[c.Queue].Settings
@@ -189,7 +238,8 @@ func (a *auditor) auditTurns(v view, c *fsm.Command, r *fsm.Result) {
 			a.requireRule(1, a.machine.m.Rules() >= fsm.FairShares || loads[rival] >= loads[tenant], "tenant %q was served before %q, with the loads %v", tenant, rival, loads)
 			inOrder := x.VisibleAtMs < other.VisibleAtMs || x.VisibleAtMs == other.VisibleAtMs && d.ID.Message <= id.Message
 			a.requireRule(4, rival != tenant || x.Priority >= other.Priority, "message %v overtook the more urgent %v", d.ID, id)
-			a.requireRule(4, tenant == "" || rival != tenant || x.Priority > other.Priority || inOrder, "message %v overtook %v", d.ID, id)
+			hasGroup := d.Envelope.Group() != "" || other.content.envelope.Group() != "" // A listing lacks the time at which a head became ready.
+			a.requireRule(4, tenant == "" || hasGroup || rival != tenant || x.Priority > other.Priority || inOrder, "message %v overtook %v", d.ID, id)
 		}
 		x.State = fsm.StatePending
 		v.messages[d.ID] = x

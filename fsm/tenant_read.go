@@ -14,7 +14,7 @@ type TenantInfo struct {
 	Pending        uint64
 	Failed         uint64
 	Limited        bool  // whether the tenant has reached [Settings.TenantConcurrency]
-	WaitingSinceMs int64 // when the tenant's next message became visible, or 0 if none is visible
+	WaitingSinceMs int64 // when the tenant's next message became ready, or 0 if none is ready
 }
 
 // readTenants serves QueryTenants.

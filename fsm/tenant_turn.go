@@ -9,7 +9,7 @@ import (
 // This file finds the tenants that a receive may serve: those that have a visible message and are below
 // the lease limit. The scheduler in tenant_scheduler.go chooses among them.
 
-// turn is a tenant's position among the tenants that have a waiting message. In [tenants.line], its time is
+// turn is a tenant's position among the tenants that have a candidate. In [tenants.line], its time is
 // the [Share.rank].
 type turn struct {
 	load   uint64 // the number of the tenant's leases

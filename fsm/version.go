@@ -222,6 +222,9 @@ const (
 	// PromptPurges makes a purge hold from the moment at which it is opened (see job_purge.go), and lets a queue
 	// hold [MaxJobs] jobs.
 	PromptPurges Version = 34
+
+	// TenantGroups lets a message have both a tenant and a group.
+	TenantGroups Version = 34
 )
 
 // laterOps maps each command after [BaseVersion] to the version that introduced it.
@@ -277,6 +280,9 @@ func (c *Command) Needs() Version {
 	}
 	if options&optEnvelope != 0 && c.Envelope.Tenant() != "" {
 		v = max(v, Tenants)
+		if c.Envelope.Group() != "" {
+			v = max(v, TenantGroups)
+		}
 	}
 	switch c.Op {
 	case OpSendInOrder:

@@ -51,6 +51,7 @@ func everyCargo() []cargo {
 		setting(30, fsm.FieldCoalesce, func(*fsm.Settings) {}),
 		{"Envelope", 27, sends, func(c *fsm.Command) { c.Envelope = fullEnvelope }},
 		{"Envelope", 28, sends, func(c *fsm.Command) { *c = withTenant(*c, "acme") }},
+		{"Envelope", 34, sends, func(c *fsm.Command) { c.Envelope = fullEnvelope; *c = inTenant(*c, "acme") }},
 		{"Tenant", 28, jobs, func(c *fsm.Command) { c.Tenant = "acme" }},
 		{"Range", 28, jobs, func(c *fsm.Command) { c.Range = fsm.IDRange{Queue: 1, First: 2, Last: 3} }},
 		{"Reason", 27, []fsm.Op{fsm.OpNack, fsm.OpFail}, func(c *fsm.Command) { c.Reason = "why" }},

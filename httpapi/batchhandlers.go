@@ -29,7 +29,7 @@ func sendBatch(c *request) *problem {
 	trace := c.senderTrace()
 	for i := range items {
 		if item := &items[i]; item.Err == nil {
-			if p := c.checkSize(&item.Send); p != nil {
+			if p := c.checkMessage(&item.Send); p != nil {
 				item.Err = p
 				continue
 			}
@@ -67,7 +67,7 @@ func (c *request) planSends(items []batch.Send, call *namedCall) *batchPlan {
 	}
 	groups := groupItems(items)
 	for i := range items {
-		switch item, members := &items[i], groups[items[i].Group]; {
+		switch item, members := &items[i], groups[items[i].GroupKey]; {
 		case item.Err != nil:
 			b.reject(i, problemOfInput(item.Err))
 		case len(members) <= 1:
@@ -87,26 +87,26 @@ func (c *request) planSends(items []batch.Send, call *namedCall) *batchPlan {
 	return b
 }
 
-// groupItems returns the item indexes of each message group. If a group has an invalid item, that group's
+// groupItems returns the item indexes of each message group, by its key. If a group has an invalid item, that group's
 // list ends before the item. groupItems then sets an error on the group's later items, so that they are
 // rejected too.
 func groupItems(items []batch.Send) (groups map[string][]int) {
 	var broken map[string]bool
 	for i := range items {
 		item := &items[i]
-		if item.Group == "" {
+		if item.GroupKey == "" {
 			continue
 		}
 		if groups == nil {
 			groups, broken = make(map[string][]int), make(map[string]bool)
 		}
 		switch {
-		case broken[item.Group]:
+		case broken[item.GroupKey]:
 			item.Err = cmp.Or[error](item.Err, problemPredecessorFailed)
 		case item.Err != nil:
-			broken[item.Group] = true
+			broken[item.GroupKey] = true
 		default:
-			groups[item.Group] = append(groups[item.Group], i)
+			groups[item.GroupKey] = append(groups[item.GroupKey], i)
 		}
 	}
 	return groups

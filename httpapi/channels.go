@@ -121,6 +121,11 @@ func (c *request) checkDocument() (text string, p *problem) {
 		if err == nil && config.Deduplication != nil && strings.HasPrefix(config.Deduplication.Header, headerPrefix) {
 			err = &channel.ConfigError{Path: "$.deduplication.header", What: "must not start with " + headerPrefix + ", which is reserved for the queue API"}
 		}
+		if err == nil && config.HasTenantGroups() {
+			if p := c.checkTenantGroups(); p != nil {
+				return "", p
+			}
+		}
 		if err == nil {
 			err = c.s.channels.Check(c.document, config)
 		}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/explain"
 	"github.com/spoolraft/spoolraft/httpapi/internal/input"
 	"github.com/spoolraft/spoolraft/internal/jsonscan"
 	"github.com/spoolraft/spoolraft/internal/statustext"
@@ -36,9 +37,9 @@ func coalescingWarnings(q *fsm.QueueStats, sqs *sqsQueueJSON) (warnings []string
 		return nil
 	}
 	if starving := q.Stats.Starving; starving.PostponedMs > 0 {
-		warnings = append(warnings, fmt.Sprintf(statustext.DebouncedGroup+" %q does not get to run: new sends have postponed it by at least %d seconds. "+
+		warnings = append(warnings, fmt.Sprintf(statustext.DebouncedGroup+" %q%s does not get to run: new sends have postponed it by at least %d seconds. "+
 			"It runs only once it has paused for its delay and a consumer is free. Shorten the delay, add consumers, or use a queue that throttles.",
-			starving.Group, starving.PostponedMs/1000))
+			starving.Group, explain.OfTenant(starving.Tenant), starving.PostponedMs/1000))
 	}
 	if n := q.Stats.Totals.Ungrouped; n > 0 && !q.Stats.UngroupedLongAgo {
 		warnings = append(warnings, fmt.Sprintf("Messages without a group never coalesce, and the queue has had %d. "+

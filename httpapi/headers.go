@@ -57,7 +57,7 @@ const (
 	takesLease
 	takesHandle
 	takesTarget   // either a queue or a topic
-	takesEnvelope // the attributes, and the group or the tenant
+	takesEnvelope // the attributes, the group and the tenant
 	takesReason
 	takesDeliverAt
 	takesPriority

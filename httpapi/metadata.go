@@ -33,7 +33,7 @@ const (
 		"Content-Type: " + typePayload + "\r\nContent-Length: 1000000000\r\n\r\n")
 )
 
-// readEnvelope reads the attributes of a send, and its group or tenant.
+// readEnvelope reads the attributes of a send, its group and its tenant.
 func (c *request) readEnvelope() *problem {
 	group, given, p := c.header(headerGroup)
 	if p != nil {

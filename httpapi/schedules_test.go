@@ -91,7 +91,7 @@ func TestMistakesInSchedules(t *testing.T) {
 		valid + `"missed":"none"`:                    "field missed",
 		valid + `"payload":{}`:                       "field payload",
 		valid + `"payload":"","payloadBase64":""`:    "only one",
-		valid + `"group":"g","tenant":"t"`:           "field tenant",
+		valid + `"group":"g","tenant":"t t"`:         "field tenant",
 		valid + `"attributes":{"":""}`:               "field attributes",
 		valid + `"attributes":{"spoolraft.tick":""}`: "sets itself",
 		attributes + `,"b":""}`:                      "at most 30",

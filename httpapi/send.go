@@ -31,7 +31,7 @@ func ackAndSend(c *request) *problem {
 // duplicate gets 200 and the id of the original message.
 func (c *request) store(command *fsm.Command) *problem {
 	c.send.Payload, c.send.Trace = c.payload, c.senderTrace()
-	if p := c.checkSize(&c.send); p != nil {
+	if p := c.checkMessage(&c.send); p != nil {
 		return p
 	}
 	if p := c.keySend(); p != nil {
@@ -69,7 +69,17 @@ func (c *request) store(command *fsm.Command) *problem {
 	return nil
 }
 
-// checkSize applies the payload limit, which includes the attributes and the group or tenant.
+// checkMessage rejects a message that is too large, or that the cluster cannot store yet.
+func (c *request) checkMessage(s *input.Send) *problem {
+	if s.Envelope.Tenant() != "" && s.Envelope.Group() != "" {
+		if p := c.checkTenantGroups(); p != nil {
+			return p
+		}
+	}
+	return c.checkSize(s)
+}
+
+// checkSize applies the payload limit, which includes the attributes, the group and the tenant.
 func (c *request) checkSize(s *input.Send) *problem {
 	switch limit := c.s.maxPayloadBytes; {
 	case int64(len(s.Payload)+s.Envelope.Len()) <= limit:
@@ -77,7 +87,7 @@ func (c *request) checkSize(s *input.Send) *problem {
 	case s.Envelope.Tenant() != "":
 		return problemTooLarge("payload, together with its attributes and tenant,", limit)
 	case s.Envelope.Len() > 0:
-		return problemTooLarge("payload, together with its attributes and group,", limit)
+		return problemTooLarge("payload, together with its attributes, group and tenant,", limit)
 	default:
 		return problemTooLarge("payload", limit)
 	}

@@ -47,12 +47,10 @@ func TestTenantsInBatches(t *testing.T) {
 		s, _ := newDeliveryServer(t, "")
 		got := c.send(t, s, "",
 			sentItem{payload: "1", tenant: "a", attributes: map[string]string{"k": "v"}}, sentItem{payload: "2", tenant: "a"}, sentItem{payload: "3"},
-			sentItem{tenant: "a b"}, sentItem{tenant: "a", group: "g"}, sentItem{group: "g"})
-		wantStatuses(t, got, 201, 201, 201, 400, 400, 409)
-		for _, item := range got[3:5] {
-			if !strings.Contains(item.Message, "field tenant") {
-				t.Errorf("the error does not name the field: %s", item.Message)
-			}
+			sentItem{tenant: "a b"})
+		wantStatuses(t, got, 201, 201, 201, 400)
+		if !strings.Contains(got[3].Message, "field tenant") {
+			t.Errorf("the error does not name the field: %s", got[3].Message)
 		}
 		var received []string
 		for _, d := range c.receive(t, s, "?max=10") {
@@ -97,7 +95,6 @@ func TestBadTenantsNameTheirField(t *testing.T) {
 		{send, "", header{headerTenant, ""}, headerTenant},
 		{send, "", header{headerTenant, "a b"}, headerTenant},
 		{send, "", header{headerTenant, "a", headerTenant, "a"}, headerTenant},
-		{send, "", header{headerTenant, "a", headerGroup, "g"}, "both a tenant and a group"},
 		{job, `{"action":"discard","tenant":""}`, nil, "field tenant"},
 		{job, `{"action":"discard","tenant":null}`, nil, "field tenant"},
 		{"GET " + testQueue + "/messages?tenant=", "", nil, "tenant"},

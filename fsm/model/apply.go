@@ -556,7 +556,7 @@ func (m *Model) store(q *queue, c *fsm.Command) *message {
 		payload:     c.Payload,
 		trace:       c.Trace,
 		envelope:    c.Envelope,
-		group:       c.Envelope.Group(),
+		group:       groupOf(c.Envelope.Tenant(), c.Envelope.Group()),
 	}
 	if m.rules >= 28 {
 		msg.stableID = fsm.StableID{Queue: q.ids.Offset.Queue + q.number, Message: q.ids.Offset.Message + msg.number}

@@ -28,7 +28,7 @@ func (m *Model) wellFormed(c *fsm.Command) bool {
 	if s := c.Subscription; m.rules < 29 && (c.AnyQueue || len(c.FirstSubscribers()) > 0 || s != nil && (s.DeadLetterQueue != "" || s.Unordered)) {
 		return false
 	}
-	if m.rules < 34 && c.KeepPlace {
+	if m.rules < 34 && (c.KeepPlace || c.Envelope.Tenant() != "" && c.Envelope.Group() != "") {
 		return false
 	}
 	if m.rules < 30 && (c.KeepRetention || c.StoresVersion != 0) {

@@ -68,7 +68,7 @@ func (m *Model) addCoalescingStats(q *queue, s *fsm.Stats) {
 	}
 	if msg := q.watchedMessage(); msg != nil && !q.settings.Paused {
 		if postponedMs := msg.visibleAtMs - q.watchedDueMs; postponedMs >= 60_000 && postponedMs >= 10*(msg.visibleAtMs-msg.createdAtMs) {
-			s.Starving = fsm.Starvation{Group: msg.group, PostponedMs: postponedMs}
+			s.Starving = fsm.Starvation{Tenant: msg.tenant(), Group: msg.envelope.Group(), PostponedMs: postponedMs}
 		}
 	}
 }

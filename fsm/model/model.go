@@ -97,7 +97,7 @@ type message struct {
 	publication *fsm.Publication // set if the message is a copy from a topic
 
 	envelope          fsm.Envelope
-	group             string // the group from the envelope, or empty
+	group             string // the result of [groupOf], or empty
 	reason            string
 	unblockedAtMs     int64  // when an earlier message of its group was last removed
 	change            uint64 // the value of the queue's change counter (queue.changes) when this message last changed
@@ -391,6 +391,9 @@ func (m *Model) remove(q *queue, msg *message, e ending) {
 	for _, later := range q.successors(msg) {
 		if later.unblockedAtMs = max(later.unblockedAtMs, msg.unblockedAtMs); e.how != fsm.EndedReplaced {
 			later.unblockedAtMs = max(later.unblockedAtMs, e.atMs)
+			if msg.tenant() != "" {
+				later.unblockedAtMs = max(later.unblockedAtMs, q.lastReceiveMs)
+			}
 		}
 	}
 	lost := e.how != fsm.EndedAcked && e.to == (fsm.MessageID{})

@@ -129,7 +129,7 @@ func (m *Model) filtered(q *queue, query fsm.Query) (found []*message) {
 		item := m.item(q, msg)
 		inState := query.State == fsm.AnyState || query.State == item.State
 		ofTenant := query.Tenant == "" || query.Tenant == item.Tenant
-		inGroup := query.Group == "" || query.Group == msg.group
+		inGroup := query.Group == "" || groupOf(query.Tenant, query.Group) == msg.group
 		if inState && ofTenant && inGroup && query.ByReason.Selects(msg.why()) && msg.number > query.AfterMessage {
 			found = append(found, msg)
 		}

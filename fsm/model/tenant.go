@@ -13,6 +13,14 @@ var tenantName = regexp.MustCompile(`^[!-~]{1,128}$`)
 // tenant returns the name of the message's tenant, or "" if the message has no tenant.
 func (msg *message) tenant() string { return msg.envelope.Tenant() }
 
+// groupOf identifies a tenant's group. It returns "" for no group.
+func groupOf(tenant, name string) string {
+	if name == "" {
+		return ""
+	}
+	return tenant + "\n" + name
+}
+
 // load returns the number of leases that a tenant holds.
 func (q *queue) load(tenant string) (n int) {
 	for _, msg := range q.messages {
@@ -123,9 +131,12 @@ func (m *Model) tenantInfo(q *queue, name string) fsm.TenantInfo {
 		case msg.state == fsm.StateFailed:
 			info.Failed++
 		default:
-			if info.Waiting++; m.visible(msg) {
-				info.WaitingSinceMs = earliest(info.WaitingSinceMs, msg.visibleAtMs)
-			}
+			info.Waiting++
+		}
+	}
+	for _, msg := range m.candidates(q) {
+		if msg.tenant() == name {
+			info.WaitingSinceMs = msg.readyAtMs()
 		}
 	}
 	return info

@@ -31,7 +31,7 @@ var MachineBugs = []Bug{
 	{Name: "leased-message-dead-lettered", Test: auditor, Says: "invariant 9:", Edits: []Edit{{"fsm/job_deadletter.go", "first, ok := q.firstFailure()", "OLD; if BUG && !ok { first, ok = q.pending.Min() }"}}},
 	{Name: "expired-message-overtakes", Test: "TestAnExpiredMessageWaitsForItsPredecessors", Says: `received ["a2" "a3" "a1"]`, Edits: []Edit{{"fsm/job_deadletter.go", "x.failure() != FailedByExpiry", enabled}}},
 	{Name: "expired-successor-never-moved", Test: "TestExpiredMessagesAreDeadLetteredInEveryState", Says: "received", Edits: []Edit{{"fsm/queue.go", "q.indexFailure(head, &successor)", unless}}},
-	{Name: "successor-never-ready", Test: auditor, Says: "invariant 10:", Edits: []Edit{{"fsm/queue_group.go", "g.indexHead(next, &successor)", unless}}},
+	{Name: "successor-never-ready", Test: auditor, Says: "invariant 10:", Edits: []Edit{{"fsm/queue_group.go", "q.indexHead(next, &successor)", unless}}},
 	{Name: "dead-letters-never-proposed", Test: auditor, Says: "invariant 10:", Edits: []Edit{{"fsm/machine.go", "q.hasDeadLetters()", disabled}}},
 	{Name: "blocked-messages-wake-consumers", Test: auditor, Says: "invariant 10:", Edits: []Edit{{"fsm/receive_prospect.go", "if visible > 0 {", "if BUG { visible += q.messages.visible(nowMs) }; OLD"}}},
 	{Name: "busy-group-starves-others", Test: likeModel, Says: "Deliveries.ID.Message is", Edits: []Edit{{"fsm/queue_group.go", "unblockedMs, _ := g.unblocked.Get(number)", "OLD; if BUG { unblockedMs = 0 }"}}},
@@ -76,10 +76,11 @@ var MachineBugs = []Bug{
 
 	// These bugs break the rules of fsm/TENANTS.md.
 	{Name: "busier-tenant-served-first", Test: tenants, Says: "tenant rule 1:", Edits: []Edit{{"fsm/version_earlier_rules_tenant.go", "!ok || named.key().Less(unnamed.key())", enabled}}},
-	{Name: "group-run-exceeds-the-limit", Test: tenants, Says: "tenant rule 2:", Edits: []Edit{{"fsm/receive.go", "!q.limited(q.load(0))", "(BUG || OLD)"}}},
+	{Name: "group-run-exceeds-the-limit", Test: tenants, Says: "tenant rule 2:", Edits: []Edit{{"fsm/receive.go", "!q.limited(q.load(next.x.tenant))", "(BUG || OLD)"}}},
 	{Name: "late-renewal-exceeds-the-limit", Test: "TestALateRenewalNeedsAFreeSlot", Says: "code 0, want 20", Edits: []Edit{{"fsm/settle.go", "m.hasFreeSlot(sp, q, x.tenant)", enabled}}},
 	{Name: "delayed-tenant-hides-others", Test: tenants, Says: "tenant rule 3:", Edits: []Edit{{"fsm/version_earlier_rules_tenant.go", "if named.atMs > nowMs {", "OLD if BUG && !ok { break }"}}},
-	{Name: "tenant-ignores-visibility-order", Test: tenants, Says: "tenant rule 4:", Edits: []Edit{{"fsm/tenant.go", "lessTimed(at, t.candidate)", "OLD || BUG && at.atMs == t.candidate.atMs"}}},
+	{Name: "tenant-ignores-visibility-order", Test: tenants, Says: "tenant rule 4:", Edits: []Edit{{"fsm/tenant.go", "lessTimed(ready, t.candidate)", "OLD || BUG && ready.atMs == t.candidate.atMs"}}},
+	{Name: "tenants-share-a-group", Test: "TestAGroupBelongsToItsTenant", Says: "the stats are", Edits: []Edit{{"fsm/send.go", "c.Envelope.GroupKey()", "when(!BUG, OLD)"}}},
 	{Name: "grant-noted-before-adoption", Test: "TestGoldenSession27", Says: "is released and must not change", Edits: []Edit{{"fsm/receive.go", "q.rules >= Tenants", "(BUG || OLD)"}}},
 	{Name: "served-tenant-keeps-its-turn", Test: "TestOneConsumerServesTenantsInRotation", Says: "the rotation is", Edits: []Edit{{"fsm/tenant.go", "t.postpone(grantedMs)", unless}}},
 	{Name: "tenant-outlives-its-messages", Test: tenants, Says: "tenant rule 7:", Edits: []Edit{{"fsm/tenant.go", "t.waiting+t.pending+t.failed == 0", disabled}}},

@@ -24,13 +24,13 @@ type author struct {
 	*dice
 	spool     string // also the name of the explorer's channel
 	reference *reference
-	labels    []string // "group", "tenant" or "", for the messages of this run
+	labels    []string // "group", "tenant", "both" or "", for the messages of this run
 	payloads  int
 	tokens    []fsm.Token // earlier tokens, most of which are stale
 }
 
 func newAuthor(d *dice, spool string, f *reference) author {
-	return author{dice: d, spool: spool, reference: f, labels: append(someOf(d, []string{"group", "group", "tenant", "tenant"}), "")}
+	return author{dice: d, spool: spool, reference: f, labels: append(someOf(d, []string{"group", "group", "tenant", "tenant", "both", "both"}), "")}
 }
 
 func (a *author) peek(q fsm.Query) fsm.Answer {
@@ -177,10 +177,10 @@ func (a *author) message(op fsm.Op) fsm.Command {
 	}
 	var err error
 	label, group := oneOf(a.dice, a.labels...), ""
-	if label == "group" {
+	if label == "group" || since(a, fsm.TenantGroups, label == "both") {
 		group = a.tenant()
 	}
-	if c.Envelope, err = fsm.NewEnvelope(group, attributes); err == nil && label == "tenant" {
+	if c.Envelope, err = fsm.NewEnvelope(group, attributes); err == nil && (label == "tenant" || label == "both") {
 		c.Envelope, err = c.Envelope.WithTenant(a.tenant())
 	}
 	check(err)
@@ -395,7 +395,7 @@ func (a *author) query() fsm.Query {
 		fsm.Query{Kind: fsm.QueryTenants, Queue: a.queue(), Largest: a.oneIn(2)},
 		fsm.Query{Kind: fsm.QueryFind, Message: fsm.MessageID{Queue: token.Queue, Message: token.Message}},
 		fsm.Query{Kind: fsm.QueryFindKey, Key: a.key()},
-		fsm.Query{Kind: fsm.QueryMessages, Queue: a.queue(), Group: a.tenant(), AfterMessage: sometimes(a, 2, token.Message)},
+		fsm.Query{Kind: fsm.QueryMessages, Queue: a.queue(), Tenant: sometimes(a, 2, a.tenant()), Group: a.tenant(), AfterMessage: sometimes(a, 2, token.Message)},
 		a.search(), a.search(), a.search(),
 		fsm.Query{Kind: oneOf(a.dice, fsm.QueryTopic, fsm.QueryTopics), Topic: exploredTopic},
 		fsm.Query{Kind: fsm.QueryDocuments, Document: fsm.ChannelDocument},

@@ -40,11 +40,13 @@ type Encoding interface {
 	EncodeDeliveries(deliveries []Delivery, reserve func(bytes int) bool) []byte
 }
 
-// Send is one item of a send-batch. If Err is set, only Group has a meaning.
+// Send is one item of a send-batch. If Err is set, only GroupKey has a meaning.
 type Send struct {
 	input.Send
-	Group string // also set for an invalid item, because the group's later items must then be rejected to keep the group in order
-	Err   error
+	// GroupKey is the item's [fsm.GroupKey]. An invalid item has it too, because the group's later items must then be
+	// rejected to keep the group in order.
+	GroupKey string
+	Err      error
 
 	Provenance string // from an export, and not yet validated
 }

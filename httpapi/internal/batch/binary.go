@@ -253,20 +253,22 @@ func (item *Send) readBinary(s scanner) (err error) {
 			}
 		}
 	}
+	var tenant, group string
 	if flags&sendGroup != 0 {
-		if item.Group = s.sized(); !s.failed {
-			err = cmp.Or(err, input.CheckGroup(itemGroup, item.Group))
+		group = s.sized()
+		if !s.failed {
+			err = cmp.Or(err, input.CheckGroup(itemGroup, group))
 		}
 	}
-	var tenant string
 	if flags&sendTenant != 0 {
 		tenant = s.sized()
 	}
+	item.GroupKey = fsm.GroupKey(tenant, group)
 	if s.failed || err != nil {
 		return cmp.Or(err, errItemTruncated)
 	}
 	item.Payload = s.text
-	if err := item.SetEnvelope(itemAttributes, item.Group, attributes); err != nil || flags&sendTenant == 0 {
+	if err := item.SetEnvelope(itemAttributes, group, attributes); err != nil || flags&sendTenant == 0 {
 		return err
 	}
 	return item.SetTenant(itemTenant, tenant)

@@ -65,7 +65,7 @@ func (jsonEncoding) DecodeSends(body string) ([]Send, error) {
 	items := make([]Send, len(texts))
 	for i, text := range texts {
 		if err := items[i].readJSON(text); err != nil {
-			items[i] = Send{Group: groupOfJSON(text), Err: err}
+			items[i] = Send{GroupKey: groupKeyOfJSON(text), Err: err}
 		}
 	}
 	return items, nil
@@ -79,25 +79,28 @@ func CheckSend(item []byte) error {
 	return new(Send).readJSON(input.AsString(item))
 }
 
-// groupOfJSON extracts the "group" field from an item that failed validation. It returns "" if the item
-// has no such field.
-func groupOfJSON(item string) string {
+// groupKeyOfJSON returns the [fsm.GroupKey] of an item that failed validation.
+func groupKeyOfJSON(item string) string {
+	var tenant, group string
 	s := jsonscan.New(item)
 	for isObject := s.Open('{'); isObject && s.More(); {
 		name, _ := jsonscan.Text(s.Value())
-		if value := s.Value(); name == "group" {
-			group, _ := jsonscan.Text(value)
-			return group
+		value := s.Value()
+		switch {
+		case name == "tenant" && tenant == "":
+			tenant, _ = jsonscan.Text(value)
+		case name == "group" && group == "":
+			group, _ = jsonscan.Text(value)
 		}
 	}
-	return ""
+	return fsm.GroupKey(tenant, group)
 }
 
 var sendFields = []string{"payload", "payloadBase64", "dedupString", "dedupHash", "delaySeconds", "traceparent", "attributes", "group", "tenant", "deliverAt", "priority", "provenance"}
 
 func (item *Send) readJSON(text string) error {
 	payloads := 0
-	var tenant string
+	var tenant, group string
 	var attributes map[string]string
 	err := input.Object("item", text, sendFields, func(field int, value string) error {
 		var ok bool
@@ -127,8 +130,8 @@ func (item *Send) readJSON(text string) error {
 			attributes, err = input.Attributes(itemAttributes, value)
 			return err
 		case "group":
-			item.Group, _ = jsonscan.Text(value)
-			return input.CheckGroup(itemGroup, item.Group)
+			group, _ = jsonscan.Text(value)
+			return input.CheckGroup(itemGroup, group)
 		case "tenant":
 			tenant, _ = jsonscan.Text(value)
 			return input.CheckTenant(itemTenant, tenant)
@@ -157,11 +160,12 @@ func (item *Send) readJSON(text string) error {
 		err = item.CheckDue()
 	}
 	if err == nil {
-		err = item.SetEnvelope(itemAttributes, item.Group, attributes)
+		err = item.SetEnvelope(itemAttributes, group, attributes)
 	}
 	if err == nil && tenant != "" {
 		err = item.SetTenant(itemTenant, tenant)
 	}
+	item.GroupKey = fsm.GroupKey(tenant, group)
 	return err
 }
 

@@ -88,7 +88,7 @@ func describe(f *fsm.Finding, q *fsm.QueueStats, nowMs int64) (title, detail str
 	case fsm.CauseUnacked:
 		return "This queue finishes nothing.", "It delivers messages, but none was acked in the last " + waited + "."
 	case fsm.CauseDebounced:
-		return "A debounced group does not get to run.", fmt.Sprintf("New sends have postponed the group %s by at least %s.", f.Name, waited)
+		return "A debounced group does not get to run.", fmt.Sprintf("New sends have postponed the group %s%s by at least %s.", f.Name, OfTenant(f.Tenant), waited)
 	case fsm.CauseRateLimit:
 		return "The rate limit holds messages back.", ready + " " + describeRate(q.Settings.RecvRateLimit, f.UntilMs-nowMs)
 	case fsm.CauseTenantLimit:
@@ -100,6 +100,14 @@ func describe(f *fsm.Finding, q *fsm.QueueStats, nowMs int64) (title, detail str
 		return "Messages wait for a free consumer.", ready + " " + describeConsumers(&q.Stats, nowMs)
 	}
 	return describeExample(f, nowMs)
+}
+
+// OfTenant returns the words that follow the name of a group to say whose it is. They are empty without a tenant.
+func OfTenant(name string) string {
+	if name == "" {
+		return ""
+	}
+	return " of the tenant " + name
 }
 
 // describeExample describes a finding that names a message.

@@ -20,7 +20,7 @@ type Send struct {
 	Keyed        bool
 	Key          fsm.Fingerprint // the deduplication key, if Keyed
 	Trace        fsm.TraceContext
-	Envelope     fsm.Envelope // the attributes, and the group or the tenant
+	Envelope     fsm.Envelope // the attributes, the group and the tenant
 }
 
 // Fill copies the message and its options into a command.
@@ -73,7 +73,7 @@ func (s *Send) SetEnvelope(what, group string, attributes map[string]string) (er
 	return nil
 }
 
-// SetTenant adds a tenant to s.Envelope, which holds the message's group or tenant and its attributes. The
+// SetTenant adds a tenant to s.Envelope, which holds the message's group and its attributes. The
 // caller must have called SetEnvelope.
 func (s *Send) SetTenant(what, tenant string) (err error) {
 	if err := CheckTenant(what, tenant); err != nil {

@@ -117,7 +117,7 @@ func (c *Call) systemAttributes(d *fsm.Delivery, data *protocolData, id string) 
 		sentAtMs, firstAtMs, receives = o.CreatedAtMs, cmp.Or(o.FirstReceivedAtMs, firstAtMs), receives+int64(o.Receives)
 		add("DeadLetterQueueSourceArn", c.arn(o.Queue))
 	}
-	sender, group := data.sender, cmp.Or(d.Publication.GroupOf(d.Envelope), d.Envelope.Tenant(), data.group)
+	sender, group := data.sender, cmp.Or(d.Envelope.Tenant(), d.Publication.GroupOf(d.Envelope), data.group)
 	if sender == "" {
 		sender = c.accountOf(c.Spool)
 	}

@@ -92,8 +92,6 @@ func (c *Config) Check() error {
 		return fmt.Errorf("the wait mode needs a rate above 0")
 	case c.Groups < 0 || c.Tenants < 0:
 		return fmt.Errorf("the number of groups or tenants must not be negative")
-	case c.Groups > 0 && c.Tenants > 0:
-		return fmt.Errorf("a message cannot have both a group and a tenant")
 	case c.Groups > 0 && c.Mode == ModeSendBatch:
 		return fmt.Errorf("groups apply to the send, cycle and wait modes")
 	case c.Tenants > 0 && c.Mode == ModeSendBatch:

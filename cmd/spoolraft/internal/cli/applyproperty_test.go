@@ -90,7 +90,7 @@ func generateFiles(r *rand.Rand) queueFiles {
 	for job := range r.IntN(3) { // A job has one of two names, and its delay identifies it.
 		files[fmt.Sprint(oneOf("a", "b"), job, ".schedule")] = fmt.Sprintf("cron: 0 0 29 2 *\ndelaySeconds: %d\n%s\n", job, oneOf(targets...)) +
 			maybe("timeZone: Asia/Tokyo") + maybe("missed: all") + maybe("payload: <é>", "payloadBase64: /w==", "payload: ''") +
-			maybe("attributes: {a: b}", "attributes: {}") + maybe("group: g", "tenant: t", "priority: 3")
+			maybe("attributes: {a: b}", "attributes: {}") + maybe("group: g", "priority: 3") + maybe("tenant: t")
 	}
 	return files
 }

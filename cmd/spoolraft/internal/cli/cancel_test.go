@@ -22,6 +22,9 @@ func TestCancelAGroup(t *testing.T) {
 	s.holds("q", "running", "other")
 	s.prints("messages q --group b", "EXPIRES 1-4 visible")
 	s.prints("cancel q --group c --json", `{"cancelled":[],"running":[],"changed":[]}`)
+	s.ok("send q owned --group b --tenant acme")
+	s.prints("cancel q --group b --tenant acme", "Cancelled 1-5 Running")
+	s.holds("q", "running", "other")
 }
 
 func TestCoalescingIsShown(t *testing.T) {

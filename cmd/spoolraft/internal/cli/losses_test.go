@@ -109,7 +109,7 @@ func TestChangingAScheduleKeepsWhatIsOmitted(t *testing.T) {
 	s := newShell(t)
 	s.ok("schedule put s sales --cron @daily --time-zone Europe/Berlin --queue q --missed all --tenant acme --delay 1m --priority 3 --attribute a=b")
 	s.prints("schedule put s --cron @yearly --queue q", "@yearly in Europe/Berlin", "Missed all", "Payload sales", "Tenant acme", "Priority 3", "a=b", "Delay 1m")
-	s.prints("schedule put s --every 1h --topic t --group g --priority 0", "every 1h", "topic t", "Group g Attribute")
+	s.prints("schedule put s --every 1h --topic t --group g --priority 0", "every 1h", "topic t", "Group g Tenant acme Attribute")
 	s.prints("schedule put s --every 1h --topic t --replace", "Missed latest Target topic t Last tick")
 }
 

@@ -74,7 +74,7 @@ func messagesCommand() *cobra.Command {
 
 const (
 	wideReasonUsage  = "add a column with the latest failure reason"
-	groupFilterUsage = "only the messages of this group"
+	groupFilterUsage = "only the messages of this group; add --tenant if they have a tenant"
 )
 
 // reason returns a message's latest failure reason. If the message has none in its current queue, reason

@@ -130,9 +130,8 @@ func keepOmittedOfSchedule(f *pflag.FlagSet, s, was client.ScheduleSettings) cli
 	if s.Cron != "" {
 		keep(f, "time-zone", &s.TimeZone, was.TimeZone)
 	}
-	if s.Group == "" && s.Tenant == "" { // A message cannot have both.
-		s.Group, s.Tenant = was.Group, was.Tenant
-	}
+	keep(f, "group", &s.Group, was.Group)
+	keep(f, "tenant", &s.Tenant, was.Tenant)
 	keep(f, "missed", &s.Missed, was.Missed)
 	keep(f, "delay", &s.DelaySeconds, was.DelaySeconds)
 	keep(f, "priority", &s.Priority, was.Priority)

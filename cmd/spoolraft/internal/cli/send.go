@@ -103,7 +103,7 @@ func sendingCommand(to destination, c *cobra.Command) *cobra.Command {
 	f.IntVar(&m.Priority, "priority", 0, priorityUsage)
 	f.StringVar(&m.Key, "dedup-key", "", "deduplication (idempotency) key, or the name of an import; any text")
 	f.StringVar(&m.KeyHash, "dedup-hash", "", "deduplication key given as a hash: the first 16 bytes of its SHA-256, in hex")
-	f.StringVar(&m.Group, "group", "", "ordered group; its messages are delivered one at a time, in the order they were sent")
+	f.StringVar(&m.Group, "group", "", "ordered group; its messages are delivered one at a time, in the order they were sent; each tenant has its own groups")
 	f.StringArrayVar(&attributes, "attribute", nil, "attribute to deliver with the payload, as `NAME=VALUE`; repeat the flag for up to 32")
 	f.StringVar(&m.Tenant, "tenant", "", "customer or class of work; tenants take turns, so that one's backlog does not delay the others")
 	if !to.isTopic {

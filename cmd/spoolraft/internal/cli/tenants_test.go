@@ -19,7 +19,7 @@ func TestTenantCommands(t *testing.T) {
 	s.exits(exit.Done, "", "z1\nz2\nz3\n", "send q --lines --tenant zeta")
 	s.ok("send q a1 --tenant a'$x")
 	s.ok("send q none")
-	s.exits(exit.Usage, "tenant", "", "send q x --tenant a --group g")
+	s.exits(exit.Usage, "tenant", "", "send q x --tenant é --group g")
 	s.exits(exit.Usage, "set them in each item", "", "send q --batch --tenant a")
 
 	if out := s.ok("queue tenants q"); !strings.HasPrefix(strings.Split(out, "\n")[1], "zeta") {

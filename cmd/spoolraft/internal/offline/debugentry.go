@@ -30,6 +30,7 @@ type commandLine struct {
 	Queue         string         `json:"queue,omitempty"`
 	Topic         string         `json:"topic,omitempty"`
 	Name          string         `json:"name,omitempty"` // the name of a channel or a connector
+	Tenant        string         `json:"tenant,omitempty"`
 	Group         string         `json:"group,omitempty"`
 	Token         *tokenLine     `json:"token,omitempty"`
 	DelaySeconds  uint32         `json:"delaySeconds,omitempty"`
@@ -169,7 +170,7 @@ func describeCommand(c *fsm.Command, payloads bool) commandLine {
 	c = c.Expanded()
 	l := commandLine{
 		Op: opNames[c.Op], Spool: c.Spool, Queue: c.Queue, DelaySeconds: c.DelaySeconds, Max: c.Count, UID: c.UID, ClusterID: c.ClusterID, Version: c.Rules,
-		Settings: settingsOf(c.Patch), Topic: c.Topic, Name: c.Name, Group: c.Envelope.Group(), DeliverAtMs: c.DeliverAtMs, Priority: c.Priority,
+		Settings: settingsOf(c.Patch), Topic: c.Topic, Name: c.Name, Tenant: c.Envelope.Tenant(), Group: c.Envelope.Group(), DeliverAtMs: c.DeliverAtMs, Priority: c.Priority,
 	}
 	if l.Op == "" {
 		l.Op = fmt.Sprintf("command %d", c.Op)

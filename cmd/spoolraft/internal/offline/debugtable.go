@@ -151,6 +151,9 @@ func details(c commandLine) (d []string) {
 	if c.Priority > 0 {
 		d = append(d, fmt.Sprint("priority ", c.Priority))
 	}
+	if c.Tenant != "" {
+		d = append(d, fmt.Sprintf("tenant %q", c.Tenant))
+	}
 	if c.Group != "" {
 		d = append(d, fmt.Sprintf("group %q", c.Group))
 	}

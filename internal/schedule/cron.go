@@ -16,13 +16,14 @@ func (s set) has(n int) bool { return s&(1<<n) != 0 }
 
 const allHours set = 1<<24 - 1
 
-// lastDay is the number in a set of days that stands for L, the last day of the month.
-const lastDay = 0
+// lastDays has the items that refer to the end of a month. Each selects its day, or the last day of a shorter month.
+var lastDays = map[string]int{"l": 31, "29l": 29, "30l": 30, "31l": 31}
 
 // cron is a parsed expression. It selects wall times, and knows nothing of time zones.
 type cron struct {
 	minutes, hours, days, months, weekdays set
 
+	endOf     set  // the lengths of the months whose last day is selected
 	eitherDay bool // as in crontab, one matching day field is enough if neither begins with *
 }
 
@@ -62,8 +63,9 @@ func parseCron(text string) (*cron, error) {
 	c := &cron{eitherDay: fields[2][0] != '*' && fields[4][0] != '*'}
 	for i, to := range []*set{&c.minutes, &c.hours, &c.days, &c.months, &c.weekdays} {
 		for item := range strings.SplitSeq(fields[i], ",") {
-			if to == &c.days && item == "l" {
-				c.days |= 1 << lastDay
+			if date, isLast := lastDays[item]; isLast && to == &c.days {
+				c.days |= 1 << date
+				c.endOf |= 1<<date - 1
 			} else if err := cronFields[i].add(to, item); err != nil {
 				return nil, fmt.Errorf("the %s %w%s", cronFields[i].name, err, itemHint(item))
 			}
@@ -98,7 +100,7 @@ func itemHint(item string) string {
 	case item == "?":
 		return "; write * instead of Quartz's ?"
 	case strings.Contains(item, "#"), strings.HasSuffix(item, "w"), strings.Trim(item, "0123456789-") == "l":
-		return "; of Quartz's L, W and #, only a plain L in the day of the month is supported"
+		return "; of L, W and #, only a plain L, 29L, 30L and 31L in the day of the month are supported"
 	}
 	return ""
 }
@@ -172,7 +174,7 @@ func (c *cron) first(from, until int64) int64 {
 
 func (c *cron) selectsDay(t time.Time) bool {
 	_, month, date := t.Date()
-	byDate := c.days.has(date) || c.days.has(lastDay) && t.AddDate(0, 0, 1).Day() == 1
+	byDate := c.days.has(date) || c.endOf.has(date) && t.AddDate(0, 0, 1).Day() == 1
 	byWeekday := c.weekdays.has(int(t.Weekday()))
 	return c.months.has(int(month)) && (byDate && byWeekday || c.eitherDay && (byDate || byWeekday))
 }

@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -89,7 +90,7 @@ func TestMistakesNameTheField(t *testing.T) {
 	for text, want := range map[string]string{
 		"": "has 0", "0 0 0 * * *": "has 6", "@reboot": "known names", "0 0 30 2 *": "never ticks",
 		"60 * * * *": "the minute must", "*/90 * * * *": "the minute must have a step", "*/0 * * * *": "step", "1,,2 * * * *": "the minute",
-		"* 22-2 * * *": "the hour", "* 1- * * *": "the hour", "* * 0 * *": "the day of the month", "* * L-2 * *": "only a plain L",
+		"* 22-2 * * *": "the hour", "* 1- * * *": "the hour", "* * 0 * *": "the day of the month", "* * L-2 * *": "only a plain L", "* * 15L * *": "29L, 30L and 31L",
 		"0 12 * * ? *": "EventBridge, remove the year", "cron(0 12 ? * MON *)": "EventBridge, remove the year", "0 12 * * * *": "or the year",
 		"0 0 12 * * ?": "from Quartz", "0 12 ? * mon": "write *", "0 0 * * fri#2": "only a plain L", "CRON_TZ=Asia/Tokyo 0 6 * * *": "time zone",
 		"* * * 13 *": "the month", "* * * * 8": "the day of the week", "* * * * 8-0": "the day of the week",
@@ -106,13 +107,38 @@ func TestMistakesNameTheField(t *testing.T) {
 }
 
 func TestTheLastDayOfAMonth(t *testing.T) {
-	timing := Timing{Cron: "0 18 15,L * *", TimeZone: "Asia/Tokyo"}
-	c, err := timing.compile()
+	for field, days := range map[string]string{
+		"15,L":    "01-31 02-15 02-29 03-15 03-31 04-15 04-30",
+		"29L":     "01-29 02-29 03-29",
+		"30L":     "01-30 02-29 03-30 04-30",
+		"31l":     "01-31 02-29 03-31 04-30",
+		"29L,30L": "01-29 01-30 02-29 03-29",
+	} {
+		c, err := Timing{Cron: "0 18 " + field + " * *", TimeZone: "Asia/Tokyo"}.compile()
+		must(t, err)
+		tick := unix(t, "2028-01-20T00:00")
+		for day := range strings.FieldsSeq(days) {
+			tick = c.next(tick)
+			if formatTick(tick) != "2028-"+day+"T09:00:00Z" {
+				t.Errorf("%s: got %s, want %s", field, formatTick(tick), day)
+			}
+		}
+	}
+}
+
+func TestADayOrTheLastTicksOnceInEveryMonth(t *testing.T) {
+	zone, err := time.LoadLocation("Asia/Tokyo")
 	must(t, err)
-	tick := time.Date(2028, 1, 20, 0, 0, 0, 0, time.UTC).Unix()
-	for _, day := range []string{"01-31", "02-15", "02-29", "03-15", "03-31", "04-15", "04-30"} {
-		if tick = c.next(tick); formatTick(tick) != "2028-"+day+"T09:00:00Z" {
-			t.Errorf("got %s, want %s", formatTick(tick), day)
+	for date := 29; date <= 31; date++ {
+		c, err := Timing{Cron: fmt.Sprintf("0 9 %dL * *", date), TimeZone: zone.String()}.compile()
+		must(t, err)
+		tick := unix(t, "2095-01-02T00:00") // 2096 is a leap year, and 2100 is not.
+		for month := time.January; month <= 72; month++ {
+			last := time.Date(2095, month+1, 0, 0, 0, 0, 0, time.UTC).Day()
+			tick = c.next(tick)
+			if want := time.Date(2095, month, min(date, last), 9, 0, 0, 0, zone); tick != want.Unix() {
+				t.Fatalf("%dL: got %s, want %s", date, formatTick(tick), want)
+			}
 		}
 	}
 }

@@ -11,15 +11,12 @@ import (
 const typeBatch = "application/vnd.spoolraft.batch"
 
 func (c *client) sendBatch(due time.Time) {
-	c.post(c.target, "-batch")
-	if c.run.config.JSON {
-		c.header("Content-Type", "application/json")
-		c.batch = c.appendJSONBatch(c.batch[:0])
-	} else {
-		c.header("Content-Type", typeBatch)
-		c.batch = c.appendBinaryBatch(c.batch[:0])
+	mediaType, appendBatch := typeBatch, c.appendBinaryBatch
+	if c.config.JSON {
+		mediaType, appendBatch = "application/json", c.appendJSONBatch
 	}
-	c.finish(c.batch)
+	c.prepare(c.target+"-batch", appendBatch(make([]byte, 0, len(c.request.body)+64)))
+	c.request.header.Set("Content-Type", mediaType)
 	res, ok := c.try(due, 0, 200)
 	if !ok {
 		c.ended(due, false, 0)

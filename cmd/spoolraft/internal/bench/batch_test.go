@@ -51,7 +51,7 @@ func TestCountResults(t *testing.T) {
 // TestBatchBodies pins the bytes of a batch. TestBench in cmd/spoolraft checks that a real
 // server accepts such batches.
 func TestBatchBodies(t *testing.T) {
-	r := &run{config: &Config{Batch: 3, SizeBytes: 5, Keyed: true, Queues: []string{"q"}}, nodes: []node{{}}, seed: 36, recorder: newRecorder(1, time.Time{})}
+	r := &run{config: &Config{Batch: 3, SizeBytes: 5, Keyed: true, Queues: []string{"q"}}, nodes: []string{""}, seed: 36, recorder: newRecorder(1, time.Time{})}
 	c := r.newClient(0)
 	var doc struct {
 		Items []struct{ Payload, DedupString string }

@@ -297,7 +297,7 @@ func TestFailures(t *testing.T) {
 		c := f.config(ModeSend)
 		c.dial = func(context.Context, string) (net.Conn, error) { return nil, errors.New("refused") }
 		r := f.measure(t, c)
-		if r.Operations != 0 || len(r.Failures) != 1 || r.Failures[notConnected] != 100 || r.Warning() == "" {
+		if r.Operations != 0 || len(r.Failures) != 1 || r.Failures[errNotConnected.Error()] != 100 || r.Warning() == "" {
 			t.Errorf("%d good, %v", r.Operations, r.Failures)
 		}
 	})

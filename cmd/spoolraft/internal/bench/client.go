@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"math/rand/v2"
+	"net/http"
 	"strconv"
 	"time"
 
@@ -12,28 +13,25 @@ import (
 
 // client sends requests over one connection and records the results.
 type client struct {
-	conn
+	*conn
 	run    *run
 	shard  *shard
 	number int
-	queue  string // the URL path of the client's queue
-	target string // the URL path for sending or publishing one message
+	spool  string // the URL of the spool at the client's node
+	queue  string // the URL of the client's queue
+	target string // the URL for sending or publishing one message
 	sends  int    // a counter that makes keys unique
 
 	payload []byte
-	request []byte // a reused buffer for the request
-	batch   []byte // a reused buffer for the body of a batch
+	request request // the request that is being prepared
 }
 
 func (r *run) newClient(number int) *client {
-	c := &client{
-		conn: conn{ctx: r.ctx, node: r.nodes[number%len(r.nodes)], dial: r.config.dial, timeout: r.config.Timeout},
-		run:  r, shard: r.recorder.of(number), number: number,
-	}
-	c.queue = c.node.path + "/queues/" + r.config.Queues[number/len(r.nodes)%len(r.config.Queues)]
+	c := &client{conn: newConn(r.ctx, r.config), run: r, shard: r.recorder.of(number), number: number, spool: r.nodes[number%len(r.nodes)]}
+	c.queue = c.spool + "/queues/" + r.config.Queues[number/len(r.nodes)%len(r.config.Queues)]
 	c.target = c.queue + "/send"
 	if r.config.Topic != "" {
-		c.target = c.node.path + "/topics/" + r.config.Topic + "/publish"
+		c.target = c.spool + "/topics/" + r.config.Topic + "/publish"
 	}
 	c.payload = make([]byte, r.config.SizeBytes)
 	random := rand.New(rand.NewPCG(r.seed, uint64(number)))
@@ -43,24 +41,9 @@ func (r *run) newClient(number int) *client {
 	return c
 }
 
-// post begins a request.
-func (c *client) post(path, query string) {
-	b := append(c.request[:0], "POST "...)
-	b = append(append(b, path...), query...)
-	b = append(append(b, " HTTP/1.1\r\nHost: "...), c.node.host...)
-	b = append(append(b, "\r\nAuthorization: Bearer "...), c.run.config.Key...)
-	c.request = append(b, "\r\n"...)
-}
-
-func (c *client) header(name, value string) {
-	c.request = append(append(append(append(c.request, name...), ": "...), value...), "\r\n"...)
-}
-
-// finish completes a request by appending its body.
-func (c *client) finish(body []byte) {
-	b := append(c.request, "Content-Length: "...)
-	b = strconv.AppendInt(b, int64(len(body)), 10)
-	c.request = append(append(b, "\r\n\r\n"...), body...)
+// prepare begins a request. The transport may still read its body after the response, so the body must not change.
+func (c *client) prepare(url string, body []byte) {
+	c.request = request{url, http.Header{"Authorization": {"Bearer " + c.config.Key}}, body}
 }
 
 // appendKey appends a key that was never used before.
@@ -94,7 +77,7 @@ func (c *client) try(due time.Time, wait time.Duration, want int) (response, boo
 		c.shard.failure(due, responseKind(res), 1)
 	default:
 		c.shard.failure(due, err.Error(), 1)
-		if errors.Is(err, callError{notConnected}) {
+		if errors.Is(err, errNotConnected) {
 			sleep.For(c.run.ctx, reconnectPause)
 		}
 	}
@@ -121,23 +104,16 @@ func statusKind(status int, kind string) string {
 	return strconv.Itoa(status) + " " + kind
 }
 
-func (c *client) prepareSend() {
-	c.post(c.target, "")
-	if c.run.config.Keyed {
-		c.request = append(c.request, "Spooler-Dedup-String: "...)
-		c.request = append(c.appendKey(c.request), "\r\n"...)
+func (c *client) prepareSend(payload []byte) {
+	c.prepare(c.target, payload)
+	if c.config.Keyed {
+		c.request.header.Set("Spooler-Dedup-String", string(c.appendKey(nil)))
 	}
-	c.randomHeader("Spooler-Group: g", c.run.config.Groups)
-	c.randomHeader("Spooler-Tenant: t", c.run.config.Tenants)
-	c.finish(c.payload)
-}
-
-// randomHeader adds a header line that consists of prefix and a random number below n. If n is 0, it adds
-// no header.
-func (c *client) randomHeader(prefix string, n int) {
-	if n > 0 {
-		c.request = append(c.request, prefix...)
-		c.request = append(strconv.AppendInt(c.request, int64(rand.IntN(n)), 10), "\r\n"...)
+	if n := c.config.Groups; n > 0 {
+		c.request.header.Set("Spooler-Group", "g"+strconv.Itoa(rand.IntN(n)))
+	}
+	if n := c.config.Tenants; n > 0 {
+		c.request.header.Set("Spooler-Tenant", "t"+strconv.Itoa(rand.IntN(n)))
 	}
 }
 
@@ -163,7 +139,7 @@ func (c *client) ended(due time.Time, good bool, messages int) {
 }
 
 func (c *client) send(due time.Time) {
-	c.prepareSend()
+	c.prepareSend(c.payload)
 	_, ok := c.try(due, 0, 201)
 	c.ended(due, ok, 1)
 }
@@ -173,12 +149,11 @@ func (c *client) send(due time.Time) {
 const receiveWait = 5 * time.Second
 
 func (c *client) cycle(due time.Time) {
-	c.prepareSend()
+	c.prepareSend(c.payload)
 	_, ok := c.measured(1, due, 0, 201)
 	if ok {
 		var got response
-		c.post(c.queue, "/recv?waitSeconds="+strconv.Itoa(int(receiveWait/time.Second)))
-		c.finish(nil)
+		c.prepareReceive(receiveWait)
 		if got, ok = c.measured(2, due, receiveWait, 200); ok {
 			c.prepareAck(got.lease)
 			_, ok = c.measured(3, due, 0, 204)
@@ -187,8 +162,11 @@ func (c *client) cycle(due time.Time) {
 	c.ended(due, ok, 1)
 }
 
+func (c *client) prepareReceive(wait time.Duration) {
+	c.prepare(c.queue+"/recv?waitSeconds="+strconv.Itoa(int(wait/time.Second)), nil)
+}
+
 func (c *client) prepareAck(lease string) {
-	c.post(c.node.path, "/ack")
-	c.header("Spooler-Lease", lease)
-	c.finish(nil)
+	c.prepare(c.spool+"/ack", nil)
+	c.request.header.Set("Spooler-Lease", lease)
 }

@@ -1,6 +1,5 @@
 // Package bench is the load generator behind spoolraft bench. Like every client command, it
-// uses only HTTP. It has its own minimal HTTP client, so that it takes little CPU from nodes on
-// the same machine.
+// uses only HTTP.
 //
 // These invariants hold:
 //

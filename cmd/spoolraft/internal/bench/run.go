@@ -14,8 +14,8 @@ import (
 type run struct {
 	config   *Config
 	ctx      context.Context // canceling it aborts all requests
-	nodes    []node
-	seed     uint64 // distinguishes this run's keys and messages from those of other runs
+	nodes    []string        // the spool's URL at each node
+	seed     uint64          // distinguishes this run's keys and messages from those of other runs
 	recorder *recorder
 
 	start   time.Time // when the warm-up starts
@@ -37,11 +37,10 @@ func Run(ctx context.Context, config Config) (*Result, error) {
 	}
 	r := &run{config: &config, seed: rand.Uint64(), start: time.Now()}
 	for _, text := range config.Nodes {
-		n, err := parseNode(text, config.Spool)
+		n, err := spoolURL(text, config.Spool)
 		if err != nil {
 			return nil, err
 		}
-		n.roots = config.Roots
 		r.nodes = append(r.nodes, n)
 	}
 	r.from = r.start.Add(config.Warmup)

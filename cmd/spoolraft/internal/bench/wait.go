@@ -1,7 +1,7 @@
 package bench
 
 import (
-	"strconv"
+	"bytes"
 	"time"
 
 	"github.com/spoolraft/spoolraft/internal/sleep"
@@ -9,8 +9,9 @@ import (
 
 // sendStamped sends a message that carries its scheduled time.
 func (c *client) sendStamped(due time.Time) {
-	appendStamp(c.payload[:0], c.run.seed, due.Sub(c.run.start))
-	c.prepareSend()
+	payload := bytes.Clone(c.payload)
+	appendStamp(payload[:0], c.run.seed, due.Sub(c.run.start))
+	c.prepareSend(payload)
 	if _, ok := c.measured(1, due, 0, 201); ok {
 		c.run.sent.Add(1)
 	}
@@ -22,8 +23,7 @@ const receiverWait = 20 * time.Second
 // receive receives and acks one message at a time until the run ends.
 func (c *client) receive() {
 	for c.ctx.Err() == nil {
-		c.post(c.queue, "/recv?waitSeconds="+strconv.Itoa(int(receiverWait/time.Second)))
-		c.finish(nil)
+		c.prepareReceive(receiverWait)
 		res, err := c.call(c.request, receiverWait)
 		now := time.Now()
 		switch {

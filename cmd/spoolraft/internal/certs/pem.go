@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"fmt"
 	"regexp"
-	"strings"
 
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/textfile"
 )
@@ -15,16 +14,8 @@ import (
 // The second file may start with a byte-order mark.
 var joined = regexp.MustCompile(`(-----END [A-Z0-9 ]+-----)\x{feff}?(-----BEGIN )`)
 
-// appendedUTF16 converts UTF-16 text to ASCII by removing its zero bytes and its byte-order mark. Windows
-// PowerShell writes UTF-16 when it appends a PEM block with >>, and the PEM decoder would silently skip
-// that block.
-var appendedUTF16 = strings.NewReplacer("\x00", "", "\xff\xfe", "")
-
 func readPEM(path string) ([]byte, error) {
 	data, err := textfile.ReadASCII(path)
-	if bytes.IndexByte(data, 0) >= 0 {
-		data = []byte(appendedUTF16.Replace(string(data)))
-	}
 	return joined.ReplaceAll(data, []byte("$1\n$2")), err
 }
 

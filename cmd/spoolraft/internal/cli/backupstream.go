@@ -57,7 +57,7 @@ func (r *remote) streamToFile(c *cobra.Command, api *client.Client, path string)
 // because it has no temporary file to remove. A signal therefore ends the process at once, even
 // while a write blocks.
 func (r *remote) stream(c *cobra.Command, api *client.Client, w io.Writer) error {
-	if file, ok := w.(*os.File); ok && hasScreen(file) {
+	if term.IsTerminal(w) {
 		return exit.Usagef("a backup is binary data, so it was not written to the terminal: redirect or pipe it")
 	}
 	if mixesWith(w, c.ErrOrStderr()) {

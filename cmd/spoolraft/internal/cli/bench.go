@@ -153,7 +153,7 @@ func (f *benchFlags) run(c *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	if term.IsTerminalWriter(c.ErrOrStderr()) {
+	if term.IsTerminal(c.ErrOrStderr()) {
 		f.config.Progress = func(p bench.Progress) { fmt.Fprint(c.ErrOrStderr(), term.EraseLine, progressText(p)) }
 	}
 	result, err := bench.Run(ctx, f.config)

@@ -55,7 +55,7 @@ func addColumn(rows [][]string, head string, value func(i int) string) {
 // fits reports whether the table fits the terminal's width. It returns true if w is not a
 // terminal.
 func fits(w io.Writer, rows [][]string) bool {
-	if !term.IsTerminalWriter(w) {
+	if !term.IsTerminal(w) {
 		return true
 	}
 	need := -columnGap
@@ -66,7 +66,7 @@ func fits(w io.Writer, rows [][]string) bool {
 		}
 		need += widest + columnGap
 	}
-	have := terminalWidth(w.(*os.File))
+	have := term.Width(w.(*os.File))
 	return have == 0 || need <= have
 }
 

@@ -288,7 +288,7 @@ func readPayload(stdin io.Reader, args []string, file string) ([]byte, error) {
 			return nil, exit.Failure{Err: fmt.Errorf("the payload could not be read, so nothing was sent: %w", err)}
 		}
 		return payload, nil
-	case file == "" && term.IsTerminal(stdin):
+	case file == "" && term.IsDevice(stdin):
 		return nil, exit.Usagef("no payload: give it as an argument, with --file, or on standard input")
 	}
 	payload, err := io.ReadAll(stdin)

@@ -92,7 +92,7 @@ func outcomeText(err error) string {
 }
 
 func (p *importReport) showProgress() {
-	if p.progressShown = term.IsTerminalWriter(p.stderr); !p.progressShown {
+	if p.progressShown = term.IsTerminal(p.stderr); !p.progressShown {
 		return
 	}
 	if p.total < p.sent {

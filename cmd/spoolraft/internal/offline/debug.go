@@ -100,7 +100,7 @@ func (f *debugLogFlags) run(c *cobra.Command, dir string) error {
 		print = f.printLines
 	}
 	line := newProgressLine(c.ErrOrStderr())
-	if !term.IsTerminalWriter(c.OutOrStdout()) { // Show progress only if the output is redirected, because rows would overwrite the progress line.
+	if !term.IsTerminal(c.OutOrStdout()) { // Show progress only if the output is redirected, because rows would overwrite the progress line.
 		i.Progress = line.show
 	}
 	err = print(c, i, entries)

@@ -67,7 +67,7 @@ func (s *Source) queue(spool, name string) (fsm.SavedQueue, bool) {
 
 // write keeps the order in which the messages were stored, which is also the order of each group.
 func (s *Source) write(stdout, stderr io.Writer, q fsm.SavedQueue, of Selection) (tally exportTally, err error) {
-	progress, toTerminal := newProgressLine(stderr), term.IsTerminalWriter(stdout)
+	progress, toTerminal := newProgressLine(stderr), term.IsTerminal(stdout)
 	defer progress.clear()
 	out := bufio.NewWriterSize(stdout, exportBufferBytes)
 	var line []byte

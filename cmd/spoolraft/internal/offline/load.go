@@ -40,7 +40,7 @@ type progressLine struct {
 const progressInterval = 250 * time.Millisecond
 
 func newProgressLine(stderr io.Writer) *progressLine {
-	if !term.IsTerminalWriter(stderr) {
+	if !term.IsTerminal(stderr) {
 		return new(progressLine)
 	}
 	return &progressLine{to: stderr}

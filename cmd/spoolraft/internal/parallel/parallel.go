@@ -1,8 +1,9 @@
 package parallel
 
 import (
-	"sync"
-	"sync/atomic"
+	"context"
+
+	"golang.org/x/sync/errgroup"
 )
 
 // parallelReads is how many read requests a command has in flight at most.
@@ -11,23 +12,15 @@ const parallelReads = 8
 // Read calls read(i) concurrently for each i from 0 to n-1. After the first error, it starts no
 // further calls and returns that error.
 func Read(n int, read func(i int) error) error {
-	var (
-		next   atomic.Int64
-		failed atomic.Pointer[error]
-		all    sync.WaitGroup
-	)
-	for range min(n, parallelReads) {
-		all.Go(func() {
-			for i := int(next.Add(1)); i <= n && failed.Load() == nil; i = int(next.Add(1)) {
-				if err := read(i - 1); err != nil {
-					failed.CompareAndSwap(nil, &err)
-				}
+	reads, failed := errgroup.WithContext(context.Background())
+	reads.SetLimit(parallelReads)
+	for i := range n {
+		reads.Go(func() error {
+			if failed.Err() != nil {
+				return nil
 			}
+			return read(i)
 		})
 	}
-	all.Wait()
-	if err := failed.Load(); err != nil {
-		return *err
-	}
-	return nil
+	return reads.Wait()
 }

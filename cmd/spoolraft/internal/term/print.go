@@ -28,7 +28,7 @@ func PrintJSON(w io.Writer, v any) error {
 		return exit.Failure{Err: err}
 	}
 	text := string(line)
-	if IsTerminalWriter(w) {
+	if IsTerminal(w) {
 		text = visibleJSON(text)
 	}
 	_, err = fmt.Fprintln(w, text)
@@ -69,7 +69,7 @@ func Visible(text string) string {
 
 // Shown escapes untrusted text if w is a terminal, and otherwise returns it unchanged.
 func Shown(w io.Writer, text string) string {
-	if IsTerminalWriter(w) {
+	if IsTerminal(w) {
 		return Visible(text)
 	}
 	return text

@@ -3,43 +3,39 @@ package term
 import (
 	"io"
 	"os"
+
+	"golang.org/x/term"
 )
 
-// IsTerminal reports whether r is a terminal or another character device.
-func IsTerminal(r io.Reader) bool {
-	f, ok := r.(*os.File)
-	if !ok {
-		return false
-	}
-	info, err := f.Stat()
-	return err == nil && info.Mode()&os.ModeCharDevice != 0
+// IsDevice reports whether r is a terminal or another character device, such as /dev/null.
+func IsDevice(r io.Reader) bool { return is(r, os.ModeDevice|os.ModeCharDevice) }
+
+// IsTerminal reports whether w is a terminal.
+func IsTerminal(w io.Writer) bool {
+	f, ok := w.(*os.File)
+	return ok && term.IsTerminal(int(f.Fd()))
 }
 
-// IsTerminalWriter is like [IsTerminal] for a writer.
-func IsTerminalWriter(w io.Writer) bool {
-	f, ok := w.(*os.File)
-	return ok && IsTerminal(f)
+// Width returns the number of columns of a terminal, or 0 if it is unknown.
+func Width(f *os.File) int {
+	columns, _, _ := term.GetSize(int(f.Fd()))
+	return columns
 }
 
 // IsPipe reports whether a reader or writer is a pipe.
-func IsPipe(stream any) bool {
+func IsPipe(stream any) bool { return is(stream, os.ModeNamedPipe) }
+
+// IsFile reports whether w is a regular file.
+func IsFile(w io.Writer) bool { return is(w, 0) }
+
+func is(stream any, kind os.FileMode) bool {
 	f, ok := stream.(interface{ Stat() (os.FileInfo, error) })
 	if !ok {
 		return false
 	}
 	info, err := f.Stat()
-	return err == nil && info.Mode()&os.ModeNamedPipe != 0
+	return err == nil && info.Mode().Type() == kind
 }
 
 // StandardStream is the file name that stands for standard input or output.
 const StandardStream = "-"
-
-// IsFile reports whether w is a regular file.
-func IsFile(w io.Writer) bool {
-	f, ok := w.(*os.File)
-	if !ok {
-		return false
-	}
-	info, err := f.Stat()
-	return err == nil && info.Mode().IsRegular()
-}

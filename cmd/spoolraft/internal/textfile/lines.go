@@ -29,7 +29,7 @@ func (s *Splitter) Split(block []byte, last bool) (lines []Line, err error) {
 	if !last && !bytes.Contains(block, lineFeed) {
 		return nil, nil
 	}
-	if s.number == 0 && !s.Raw && (len(s.pending) < 2 || utf16Order(s.pending) != nil || !bytes.Contains(s.pending, lineFeed)) {
+	if s.number == 0 && !s.Raw && (len(s.pending) < 2 || hasUTF16Mark(s.pending) || !bytes.Contains(s.pending, lineFeed)) {
 		if !last {
 			return nil, nil
 		}

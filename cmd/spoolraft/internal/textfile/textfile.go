@@ -1,18 +1,19 @@
 // Package textfile reads the text files that users write: settings, queue files, keys,
 // certificates, channel configurations and imports.
 //
-// A file in UTF-8 or UTF-16, with or without byte-order marks and with any kind of line
+// A file in UTF-8, or in UTF-16 with a byte-order mark, and with any kind of line
 // ending, gives the same result as plain UTF-8. Text that could only be read by guessing is
 // rejected with an [Error].
 package textfile
 
 import (
 	"bytes"
-	"encoding/binary"
 	"fmt"
 	"os"
-	"unicode/utf16"
 	"unicode/utf8"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // Error is a mistake at a position in a file.
@@ -71,7 +72,13 @@ func ReadASCII(path string) ([]byte, error) {
 		return nil, err
 	}
 	text, err := normalize(path, data)
-	return text.Data, err
+	if err != nil {
+		return nil, err
+	}
+	if err := text.checkNUL(); err != nil {
+		return nil, err
+	}
+	return text.Data, nil
 }
 
 // Decode decodes the contents of the named file.
@@ -87,8 +94,8 @@ func Decode(file string, data []byte) (Text, error) {
 }
 
 func normalize(file string, data []byte) (text Text, err error) {
-	if order := utf16Order(data); order != nil {
-		if data, err = fromUTF16(file, data, order); err != nil {
+	if hasUTF16Mark(data) {
+		if data, err = fromUTF16(file, data); err != nil {
 			return Text{}, err
 		}
 	}
@@ -102,10 +109,17 @@ func normalize(file string, data []byte) (text Text, err error) {
 	return Text{file, bytes.TrimPrefix(data, byteOrderMark)}, nil
 }
 
+func (t Text) checkNUL() *Error {
+	if at := bytes.IndexByte(t.Data, 0); at >= 0 {
+		return t.ErrorAt(at, "found a NUL byte, so the file is binary, is UTF-16 without a byte-order mark, or mixes encodings (>> in Windows PowerShell appends UTF-16); save it as UTF-8")
+	}
+	return nil
+}
+
 // checkEncoding reports the first byte that does not belong in UTF-8 text.
 func (t Text) checkEncoding() *Error {
-	if at := bytes.IndexByte(t.Data, 0); at >= 0 {
-		return t.ErrorAt(at, "found a NUL byte, so the file is binary or mixes encodings (>> in Windows PowerShell appends UTF-16); save it as UTF-8")
+	if err := t.checkNUL(); err != nil {
+		return err
 	}
 	if utf8.Valid(t.Data) {
 		return nil
@@ -119,52 +133,21 @@ func (t Text) checkEncoding() *Error {
 	}
 }
 
-// utf16Order recognizes UTF-16 by its byte-order mark, or by a zero byte in the first
-// character. It returns nil for other encodings.
-func utf16Order(data []byte) binary.ByteOrder {
-	switch {
-	case len(data) < 2:
-		return nil
-	case data[0] == 0xff && data[1] == 0xfe, data[0] != 0 && data[1] == 0:
-		return binary.LittleEndian
-	case data[0] == 0xfe && data[1] == 0xff, data[0] == 0 && data[1] != 0:
-		return binary.BigEndian
-	}
-	return nil
+func hasUTF16Mark(data []byte) bool {
+	return bytes.HasPrefix(data, []byte("\xff\xfe")) || bytes.HasPrefix(data, []byte("\xfe\xff"))
 }
 
-func fromUTF16(file string, data []byte, order binary.ByteOrder) ([]byte, error) {
-	out := make([]byte, 0, len(data)/2)
-	for len(data) > 0 {
-		r, size := decodeUTF16(data, order)
-		if size == 0 || bytes.HasSuffix(out, lineFeed) && appendedUTF8(data) {
-			return nil, Text{file, out}.ErrorAt(len(out), "the file starts as UTF-16 but is truncated or continues in another encoding; save it as UTF-8")
-		}
-		out, data = utf8.AppendRune(out, r), data[size:]
+// fromUTF16 decodes a text that begins with a byte-order mark. The library reports no damage, so this function does.
+func fromUTF16(file string, data []byte) ([]byte, error) {
+	const cause = "the file starts as UTF-16 but is truncated or continues in another encoding; save it as UTF-8"
+	decoded, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), data)
+	text := Text{file, decoded}
+	if at := bytes.Index(decoded, []byte("\ufffd")); at >= 0 {
+		return nil, text.ErrorAt(at, cause)
 	}
-	return out, nil
-}
-
-// decodeUTF16 returns the first character of data and its size in bytes. The size is 0 if the character is
-// invalid.
-func decodeUTF16(data []byte, order binary.ByteOrder) (r rune, size int) {
-	if len(data) < 2 {
-		return 0, 0
+	// Lines that were appended in UTF-8 would become East Asian characters.
+	if tail := data[bytes.LastIndexByte(data, 0)+1:]; len(tail) > 1 && bytes.HasSuffix(tail, lineFeed) {
+		return nil, text.ErrorAt(bytes.LastIndexByte(decoded, '\n')+1, cause)
 	}
-	if r = rune(order.Uint16(data)); !utf16.IsSurrogate(r) {
-		return r, 2
-	}
-	if len(data) < 4 {
-		return 0, 0
-	}
-	if r = utf16.DecodeRune(r, rune(order.Uint16(data[2:]))); r == utf8.RuneError {
-		return 0, 0
-	}
-	return r, 4
-}
-
-// appendedUTF8 reports whether the rest of a UTF-16 file consists of lines that were appended in UTF-8.
-// Without this check, such lines would silently be decoded as East Asian characters.
-func appendedUTF8(rest []byte) bool {
-	return bytes.HasSuffix(rest, lineFeed) && bytes.IndexByte(rest, 0) < 0 && utf8.Valid(rest)
+	return decoded, err
 }

@@ -1,11 +1,11 @@
 package channel
 
 import (
-	"bytes"
-	"encoding/json"
 	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/spoolraft/spoolraft/internal/jsonscan"
 )
 
 // member is the path of a field in a JSON body, such as $.entry[0].id. The field holds a delivery's
@@ -51,29 +51,29 @@ func (d *Delivery) nameAt(source string) string {
 // keyIn returns the value of the field at the path m in a JSON body, for use as a deduplication key or a
 // tenant. The value must be a string, or an integer, which is returned as its literal text.
 func (m member) keyIn(body []byte) (string, error) {
-	if !json.Valid(body) {
+	value := string(body)
+	if !jsonscan.Valid(value) {
 		return "", m.bad("is missing because the body is not valid JSON")
 	}
-	value := body
 	names := strings.TrimPrefix(indexesAsNames.Replace(string(m)), "$.")
 	for name := range strings.SplitSeq(names, ".") {
 		value = valueOf(value, name)
 	}
 	var key string
 	switch {
-	case value == nil:
+	case value == "":
 		return "", m.bad("is missing")
 	case value[0] == '"':
-		_ = json.Unmarshal(value, &key) // the body has been validated
-	case integer.Match(value):
-		key = string(value)
+		key = jsonscan.Repaired(value)
+	case integer.MatchString(value):
+		key = value
 	default:
 		return "", m.bad("is neither a string nor an integer")
 	}
 	if key == "" || len(key) > maxKeyBytes {
 		return "", m.bad("is empty or longer than 256 bytes")
 	}
-	return key, nil
+	return strings.Clone(key), nil // A stored key must not keep the body alive.
 }
 
 func (m member) bad(what string) error {
@@ -84,25 +84,19 @@ func (m member) bad(what string) error {
 }
 
 // valueOf returns the member of a JSON object, or the element of an array, that has the given name or index. It returns
-// nil if there is none. It decodes one value at a time, because a body can have any number of them.
-func valueOf(container []byte, name string) (value []byte) {
-	d := json.NewDecoder(bytes.NewReader(container))
-	first, _ := d.Token()
-	if first != json.Delim('{') && first != json.Delim('[') {
-		return nil
+// "" if there is none.
+func valueOf(container, name string) (value string) {
+	for quoted, member := range jsonscan.Members(container) {
+		if jsonscan.Repaired(quoted) == name { // The last duplicate wins, as it does in most JSON parsers.
+			value = member
+		}
 	}
-	var passed json.RawMessage
-	for index := 0; d.More(); index++ {
-		var this json.Token
-		if first == json.Delim('{') {
-			this, _ = d.Token()
-		} else {
-			this = strconv.Itoa(index)
+	index := 0
+	for element := range jsonscan.Elements(container) {
+		if strconv.Itoa(index) == name {
+			return element
 		}
-		_ = d.Decode(&passed) // the body has been validated
-		if this == name {     // the last duplicate wins, as it does in most JSON parsers
-			value = bytes.Clone(passed)
-		}
+		index++
 	}
 	return value
 }

@@ -1,12 +1,11 @@
 package channel
 
 import (
-	"bytes"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"strconv"
+
+	"github.com/spoolraft/spoolraft/internal/jsonscan"
 )
 
 // ConfigError describes an invalid field of a configuration.
@@ -55,41 +54,29 @@ func (p *parser) object(at string, raw []byte, known fields, required ...string)
 
 // members calls the read function for each member of a JSON object, and returns the members' names.
 func (p *parser) members(at string, raw []byte, read func(name, at string, raw []byte)) map[string]bool {
-	d := json.NewDecoder(bytes.NewReader(raw))
-	if t, err := d.Token(); err != nil || t != json.Delim('{') {
+	object := string(raw)
+	if jsonscan.Kind(object) != '{' {
 		p.fail(at, "must be a JSON object")
 		return nil
 	}
+	if !jsonscan.Valid(object) {
+		p.fail(at, "is not valid JSON")
+		return nil
+	}
 	seen := map[string]bool{}
-	for p.err == nil && d.More() {
-		t, err := d.Token()
-		name, _ := t.(string)
-		var value json.RawMessage
-		if err = errors.Join(err, d.Decode(&value)); err != nil {
-			p.fail(at, "is not valid JSON")
-			return nil
-		}
+	for quoted, value := range jsonscan.Members(object) {
+		name := jsonscan.Repaired(quoted)
 		member := at + "." + name
 		if seen[name] {
 			p.fail(member, "is given twice")
 		}
 		seen[name] = true
-		read(name, member, value)
-	}
-	if p.err == nil {
-		p.end(at, d)
+		read(name, member, []byte(value))
+		if p.err != nil {
+			break
+		}
 	}
 	return seen
-}
-
-// end expects the end of the object, and nothing after it.
-func (p *parser) end(at string, d *json.Decoder) {
-	if _, err := d.Token(); err != nil {
-		p.fail(at, "is not valid JSON")
-	}
-	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		p.fail(at, "has text after its closing brace")
-	}
 }
 
 func (p *parser) array(at string, raw []byte) (items []json.RawMessage) {

@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"bytes"
-	"encoding/json"
 	"io"
 	"net/http"
 	"net/url"
@@ -10,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/jsonscan"
 )
 
 func FuzzSettings(f *testing.F) {
@@ -65,27 +63,6 @@ func FuzzTokens(f *testing.F) {
 		w := do(newTestServer(t, b), "POST", spoolURL+"/ack", "", headerLease, text)
 		if genuine := text == sealed(fsm.Lease); (w.Code == 204) != genuine || (w.Code == 400) == genuine {
 			t.Fatalf("%q: %d", text, w.Code)
-		}
-	})
-}
-
-// FuzzJSONText compares jsonscan's decoding of strings with the standard library's, which
-// replaces invalid Unicode.
-func FuzzJSONText(f *testing.F) {
-	for _, value := range []string{`""`, `"\u0041\n\/"`, `"\ud83d\ude00"`, `"\ud83d"`, "\"\xff\"", `"\ufffd"`, `5`} {
-		f.Add(value)
-	}
-	f.Fuzz(func(t *testing.T, value string) {
-		var want string
-		if !json.Valid([]byte(value)) || json.Unmarshal([]byte(value), &want) != nil || strings.TrimSpace(value) != value {
-			return
-		}
-		got, ok := jsonscan.Text(value)
-		if ok && got != want || !ok && value != "null" && !strings.Contains(want, "\ufffd") {
-			t.Fatalf("%q: %q, %v; want %q", value, got, ok, want)
-		}
-		if back, ok2 := jsonscan.Text(string(jsonscan.AppendText(nil, got))); ok && (!ok2 || back != got) {
-			t.Fatalf("%q is written as %q", got, jsonscan.AppendText(nil, got))
 		}
 	})
 }

@@ -74,10 +74,9 @@ func parseSubscribers(object string) (*fsm.Subscribers, error) {
 // contradictedQueue returns a queue that has several entries in the object, of which one differs from the
 // subscription that was made of the last. It returns "" if there is no such queue.
 func contradictedQueue(object string, all fsm.Subscribers) string {
-	members := jsonscan.New(object)
-	for members.Open('{'); members.More(); {
-		queue, _ := jsonscan.Text(members.Value())
-		s, err := ParseSubscription(members.Value())
+	for name, body := range jsonscan.Members(object) {
+		queue, _ := jsonscan.Text(name)
+		s, err := ParseSubscription(body)
 		if err != nil || !slices.Contains(all, fsm.Subscriber{Queue: queue, Subscription: s}) {
 			return queue
 		}

@@ -1,10 +1,8 @@
 package filter
 
 import (
-	"encoding/json"
 	"strconv"
 	"strings"
-	"unsafe"
 
 	"github.com/spoolraft/spoolraft/internal/jsonscan"
 )
@@ -40,7 +38,7 @@ func (v value) is(k kind) bool { return v.kind&k != 0 }
 
 // parseValue converts a text to a value. If the text is not valid JSON, the result has no type.
 func parseValue(text string) value {
-	if !json.Valid(unsafe.Slice(unsafe.StringData(text), len(text))) { // The unsafe conversion is harmless, because json.Valid does not modify the bytes.
+	if !jsonscan.Valid(text) {
 		return value{}
 	}
 	return valueOf(strings.TrimSpace(text))
@@ -54,7 +52,7 @@ func valueOf(text string) value {
 	case '[':
 		return value{kind: anArray, text: text}
 	case '"':
-		return value{kind: aString, text: unquote(text)}
+		return value{kind: aString, text: jsonscan.Repaired(text)}
 	case 't', 'f', 'n':
 		return value{kind: aLiteral, text: text}
 	}
@@ -64,17 +62,6 @@ func valueOf(text string) value {
 func isNumber(text string) bool {
 	_, err := strconv.ParseFloat(text, 64)
 	return err == nil
-}
-
-// unquote decodes a JSON string. It replaces invalid Unicode in the same way as the filter parser, which
-// uses encoding/json.
-func unquote(quoted string) string {
-	if text, ok := jsonscan.Text(quoted); ok {
-		return text
-	}
-	var text string
-	_ = json.Unmarshal([]byte(quoted), &text) // The string is valid JSON.
-	return text
 }
 
 // remembering returns v with a lookup cache if v is an object. The object's text is then scanned only once
@@ -93,9 +80,9 @@ func (v value) member(name string) value {
 	if known || !v.is(anObject) {
 		return m
 	}
-	s, last := jsonscan.New(v.text), ""
-	for s.Open('{'); s.More(); {
-		if key, text := s.Value(), s.Value(); unquote(key) == name {
+	last := ""
+	for key, text := range jsonscan.Members(v.text) {
+		if jsonscan.Repaired(key) == name {
 			last = text
 		}
 	}
@@ -135,17 +122,21 @@ func (v value) anyElement(test func(value) bool) bool {
 	if !v.is(anArray) {
 		return test(v)
 	}
-	s := jsonscan.New(v.text)
-	s.Open('[')
-	for depth := 1; depth > 0; {
-		switch {
-		case !s.More():
-			depth--
-		case s.Open('['):
-			depth++
-		case test(valueOf(s.Value())):
+	r := jsonscan.Open(v.text)
+	defer r.Close()
+	for { // One pass, because recursion would read a deeply nested element once for each level.
+		if r.Take('[') {
+			continue
+		}
+		if r.Take(']') {
+			continue
+		}
+		element := r.Next()
+		if element == "" {
+			return false
+		}
+		if test(valueOf(element)) {
 			return true
 		}
 	}
-	return false
 }

@@ -1,3 +1,3 @@
-// Package jsonscan reads and writes JSON for the HTTP APIs and for filters, without copying it and
-// without altering the strings in it.
+// Package jsonscan reads and writes the raw JSON of requests, filters and webhooks. Values stay parts of the text that
+// they came from, because a decoded body can take 25 times as much memory.
 package jsonscan

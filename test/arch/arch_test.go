@@ -183,7 +183,7 @@ var onlyIn = []struct{ path, in, reason string }{
 	{"github.com/anishathalye/porcupine", "jepsen", "the checkers belong to the harness"},
 	{module + "/fsm/model", "cluster/internal/sim", "the model is what tests compare the machine with"},
 	{module + "/internal/worklimit", "fsm cluster/internal/sim", "the limits on an entry's work are rules of the log"},
-	{"unsafe", "httpapi cluster internal/compress internal/filter cmd/spoolraft/internal/proctree", "a payload is taken from a body or a log entry, compressed and validated as JSON, without a copy, and some system calls take a pointer"},
+	{"unsafe", "httpapi cluster internal/compress internal/jsonscan cmd/spoolraft/internal/proctree", "a payload is taken from a body or a log entry, compressed and validated as JSON, without a copy, and some system calls take a pointer"},
 	{"github.com/klauspost/", "internal/compress channel/kafka", "the stored format of payloads is decided in one place, and so is that of dead letters"},
 	{"github.com/twmb/", "channel/kafka", "what an offset means is decided in one place"},
 	{"go.opentelemetry.io/otel/sdk", "cmd", "what becomes of spans is up to the program"},

@@ -129,12 +129,11 @@ func fieldError(name string) error {
 
 // jsonStrings parses an array of strings.
 func jsonStrings(value string) (texts []string, ok bool) {
-	s := jsonscan.New(value)
-	if !s.Open('[') {
+	if jsonscan.Kind(value) != '[' {
 		return nil, false
 	}
-	for s.More() {
-		text, ok := jsonscan.Text(s.Value())
+	for element := range jsonscan.Elements(value) {
+		text, ok := jsonscan.Text(element)
 		if !ok {
 			return nil, false
 		}

@@ -207,3 +207,20 @@ func FuzzBatches(f *testing.F) {
 		}
 	})
 }
+
+// A body that lacks any one byte, or has one too many, is refused as invalid JSON exactly if it is.
+func TestEverySyntaxErrorRefusesTheBatch(t *testing.T) {
+	const body = `{"items": [{"payload":"a", "attributes":{"b":"c"}}, {"payload":"\n"}, 5]}`
+	for i := range len(body) + 1 {
+		damaged := []string{body[:i], body[:i] + body[min(i+1, len(body)):]}
+		for _, extra := range `{}[],:"x` {
+			damaged = append(damaged, body[:i]+string(extra)+body[i:])
+		}
+		for _, text := range damaged {
+			_, err := jsonEncoding{}.DecodeSends(text)
+			if refused := err != nil && strings.Contains(err.Error(), "not valid JSON"); refused == json.Valid([]byte(text)) {
+				t.Errorf("%s: got %v", text, err)
+			}
+		}
+	}
+}

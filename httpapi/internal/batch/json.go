@@ -1,10 +1,13 @@
 package batch
 
 import (
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
+	"io"
 	"strconv"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/spoolraft/spoolraft/fsm"
@@ -23,17 +26,24 @@ var payloadEncoding = base64.StdEncoding.Strict()
 // jsonItems returns the raw JSON of each item in a body.
 func jsonItems(body string) ([]string, error) {
 	body = input.TrimByteOrderMark(body)
-	if err := input.CheckJSON(body); err != nil {
-		return nil, err
+	items, err := readItems(body)
+	if err != nil {
+		return nil, cmp.Or(input.CheckJSON(body), err) // A syntax error explains any other.
 	}
-	s := jsonscan.New(body)
-	if !s.Open('{') {
+	return items, nil
+}
+
+// readItems checks the syntax of a body in the same pass that finds its items.
+func readItems(body string) ([]string, error) {
+	r := jsonscan.Open(body)
+	defer r.Close()
+	if !r.Take('{') {
 		return nil, input.Errorf("The body must be a JSON object with the field items")
 	}
 	var items []string
 	given := false
-	for s.More() {
-		name, _ := jsonscan.Text(s.Value())
+	for quoted := r.Next(); quoted != ""; quoted = r.Next() {
+		name, _ := jsonscan.Text(quoted)
 		if name != "items" {
 			return nil, input.UnknownField(name)
 		}
@@ -41,15 +51,24 @@ func jsonItems(body string) ([]string, error) {
 			return nil, input.Errorf("The field items is given more than once")
 		}
 		given = true
-		if !s.Open('[') {
+		if !r.Take('[') {
 			return nil, input.Errorf("The field items must be an array")
 		}
-		for s.More() {
+		for item := r.Next(); item != ""; item = r.Next() {
 			if len(items) == MaxItems {
 				return nil, errItemCount
 			}
-			items = append(items, s.Value())
+			items = append(items, item)
 		}
+		if !r.Take(']') {
+			return nil, input.NotJSON(body)
+		}
+	}
+	if !r.Take('}') {
+		return nil, input.NotJSON(body)
+	}
+	if _, err := r.ReadToken(); err != io.EOF {
+		return nil, input.NotJSON(body)
 	}
 	if len(items) == 0 {
 		return nil, errItemCount
@@ -82,10 +101,8 @@ func CheckSend(item []byte) error {
 // groupKeyOfJSON returns the [fsm.GroupKey] of an item that failed validation.
 func groupKeyOfJSON(item string) string {
 	var tenant, group string
-	s := jsonscan.New(item)
-	for isObject := s.Open('{'); isObject && s.More(); {
-		name, _ := jsonscan.Text(s.Value())
-		value := s.Value()
+	for quoted, value := range jsonscan.Members(item) {
+		name, _ := jsonscan.Text(quoted)
 		switch {
 		case name == "tenant" && tenant == "":
 			tenant, _ = jsonscan.Text(value)
@@ -210,11 +227,11 @@ func (item *Settlement) readJSON(text string) error {
 				}
 			}
 		case "reason":
-			var reason string // Malformed Unicode must not fail the item, so use encoding/json, which repairs it. jsonscan would reject it.
-			if value[0] != '"' || json.Unmarshal([]byte(value), &reason) != nil {
+			if value[0] != '"' {
 				return input.Errorf("The field reason of the item must be a string")
 			}
-			item.hasReason, item.Reason = true, fsm.CleanReason(reason)
+			item.hasReason = true
+			item.Reason = fsm.CleanReason(strings.Clone(jsonscan.Repaired(value))) // Malformed Unicode must not fail the item.
 		case "leaseSeconds":
 			return input.Number(itemLeaseSeconds, value, 1, fsm.MaxLeaseTimeoutSeconds, &item.LeaseSeconds)
 		default:

@@ -1,11 +1,9 @@
 package input
 
 import (
-	"encoding/json"
 	"slices"
 	"strconv"
 	"strings"
-	"unsafe"
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/internal/jsonscan"
@@ -16,7 +14,7 @@ func TrimByteOrderMark(body string) string { return strings.TrimPrefix(body, "\u
 
 // CheckJSON returns an error if body is not valid JSON.
 func CheckJSON(body string) error {
-	if json.Valid(unsafe.Slice(unsafe.StringData(body), len(body))) {
+	if jsonscan.Valid(body) {
 		return nil
 	}
 	return NotJSON(body)
@@ -48,13 +46,12 @@ func Body(body string, names []string, read func(field int, value string) error)
 // value. It rejects unknown and repeated fields. The text must be valid JSON, and there may be at
 // most 64 names.
 func Object(what, text string, names []string, read func(field int, value string) error) error {
-	s := jsonscan.New(text)
-	if !s.Open('{') {
+	if jsonscan.Kind(text) != '{' {
 		return Errorf("The %s must be a JSON object", what)
 	}
 	var seen uint64 // one bit for each name
-	for s.More() {
-		name, _ := jsonscan.Text(s.Value())
+	for quoted, value := range jsonscan.Members(text) {
+		name, _ := jsonscan.Text(quoted)
 		field := slices.Index(names, name)
 		if field < 0 {
 			return UnknownField(name)
@@ -63,7 +60,7 @@ func Object(what, text string, names []string, read func(field int, value string
 			return Errorf("The field %s of the %s is given more than once", name, what)
 		}
 		seen |= 1 << field
-		if err := read(field, s.Value()); err != nil {
+		if err := read(field, value); err != nil {
 			return err
 		}
 	}

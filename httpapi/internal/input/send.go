@@ -108,14 +108,13 @@ func CheckTenant(what, tenant string) error { return CheckGroup(what, tenant) }
 
 // Attributes parses a JSON value as attributes. The value must be valid JSON.
 func Attributes(what, value string) (map[string]string, error) {
-	s := jsonscan.New(value)
-	if !s.Open('{') {
+	if jsonscan.Kind(value) != '{' {
 		return nil, AttributesError(what)
 	}
 	attributes := make(map[string]string)
-	for s.More() {
-		name, nameOK := jsonscan.Text(s.Value())
-		value, valueOK := jsonscan.Text(s.Value())
+	for quotedName, quotedValue := range jsonscan.Members(value) {
+		name, nameOK := jsonscan.Text(quotedName)
+		value, valueOK := jsonscan.Text(quotedValue)
 		if !nameOK || !valueOK {
 			return nil, AttributesError(what)
 		}

@@ -2,7 +2,6 @@ package sqs
 
 import (
 	"cmp"
-	"encoding/json"
 	"slices"
 	"strings"
 	"unicode"
@@ -208,12 +207,11 @@ func validPublishedName(name string) bool {
 }
 
 func isScalarArray(text string) bool {
-	s := jsonscan.New(text)
-	if !json.Valid([]byte(text)) || !s.Open('[') {
+	if !jsonscan.Valid(text) || jsonscan.Kind(text) != '[' {
 		return false
 	}
-	for s.More() {
-		if first := s.Value()[0]; first == '[' || first == '{' {
+	for element := range jsonscan.Elements(text) {
+		if kind := jsonscan.Kind(element); kind == '[' || kind == '{' {
 			return false
 		}
 	}
@@ -232,14 +230,12 @@ func payloadOf(e *wire.Entry) (string, *wire.Error) {
 	case e.MessageStructure != "json":
 		return "", invalid("The MessageStructure must be json, or be omitted")
 	}
-	s := jsonscan.New(e.MessageBody)
-	if !json.Valid([]byte(e.MessageBody)) || !s.Open('{') {
+	if !jsonscan.Valid(e.MessageBody) {
 		return "", errStructure
 	}
 	members := make(map[string]string)
-	for s.More() {
-		name, _ := jsonscan.Text(s.Value())
-		if value := s.Value(); name == "default" || name == "sqs" {
+	for quoted, value := range jsonscan.Members(e.MessageBody) {
+		if name, _ := jsonscan.Text(quoted); name == "default" || name == "sqs" {
 			members[name] = value
 		}
 	}

@@ -132,10 +132,9 @@ func (f field) checkText() error {
 // texts returns the members of an object of strings.
 func (f field) texts() map[string]string {
 	texts := map[string]string{}
-	s := jsonscan.New(string(f.value))
-	for isObject := s.Open('{'); isObject && s.More(); {
-		name, _ := jsonscan.Text(s.Value())
-		texts[name], _ = jsonscan.Text(s.Value())
+	for quoted, value := range jsonscan.Members(string(f.value)) {
+		name, _ := jsonscan.Text(quoted)
+		texts[name], _ = jsonscan.Text(value)
 	}
 	return texts
 }

@@ -46,30 +46,22 @@ func (v jsonValue) integer() (int, bool) {
 }
 
 func (v jsonValue) members(each func(string, value)) bool {
-	s := jsonscan.New(string(v))
-	if !s.Open('{') {
-		return false
-	}
-	for s.More() {
-		name, _ := jsonValue(s.Value()).text()
-		if member := s.Value(); member != "null" {
+	for quoted, member := range jsonscan.Members(string(v)) {
+		if member != "null" {
+			name, _ := jsonValue(quoted).text()
 			each(name, jsonValue(member))
 		}
 	}
-	return true
+	return jsonscan.Kind(string(v)) == '{'
 }
 
 func (v jsonValue) items(each func(value)) bool {
-	s := jsonscan.New(string(v))
-	if !s.Open('[') {
-		return false
-	}
-	for s.More() {
-		if item := s.Value(); item != "null" {
+	for item := range jsonscan.Elements(string(v)) {
+		if item != "null" {
 			each(jsonValue(item))
 		}
 	}
-	return true
+	return jsonscan.Kind(string(v)) == '['
 }
 
 func (v jsonValue) pairs(each func(string, value)) bool { return v.members(each) }

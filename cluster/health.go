@@ -129,13 +129,10 @@ func (n *Node) quorumStatus() (stored uint64, fsync time.Duration) {
 			lasts, fsyncs = append(lasts, v.Last), append(fsyncs, v.Health.FsyncHigh)
 		}
 	}
-	slices.Sort(lasts)
-	slices.Sort(fsyncs)
-	_, fsync, _ = n.store.Watch.FsyncTimes()
-	if needed := (len(voters) + 1) / 2; needed > 0 && needed <= len(lasts) {
-		return lasts[len(lasts)-needed], max(fsync, fsyncs[needed-1])
-	}
-	return 0, fsync
+	stored, _ = health.QuorumValue(lasts, len(voters), func(a, b uint64) int { return cmp.Compare(b, a) })
+	followersFsync, _ := health.QuorumValue(fsyncs, len(voters), cmp.Compare)
+	_, ownFsync, _ := n.store.Watch.FsyncTimes()
+	return stored, max(ownFsync, followersFsync)
 }
 
 // statusOf returns the status of a member, which may be this node. It is empty if the member is unreachable.
@@ -259,10 +256,9 @@ func (n *Node) quorumRoundTrip(of func(*peer.Link) time.Duration) time.Duration 
 			times = append(times, of(l))
 		}
 	}
-	needed := (len(voters) + 1) / 2
-	if needed == 0 || needed > len(times) {
+	roundTrip, reached := health.QuorumValue(times, len(voters), cmp.Compare)
+	if !reached {
 		return 0
 	}
-	slices.Sort(times)
-	return max(times[needed-1], 1)
+	return max(roundTrip, 1)
 }

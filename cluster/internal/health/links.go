@@ -63,7 +63,7 @@ func (vs Voters) linkFaults() (faults []Fault) {
 			case from.rejection(to) != "":
 				add(LinkDown, "%s", from.rejection(to))
 			case !to.Reachable, to.rejection(from) != "":
-			case roundTrip == 0 && slices.Contains(from.Unreached, to.ID):
+			case roundTrip == 0 && from.linkTo(to) != sound:
 				add(LinkDown, "%s cannot connect to %s, or its large packets are lost: check the network between them before you stop any node", a, b)
 			case roundTrip > 0 && from.ID < to.ID:
 				add(LinkSlow, "a round trip between %s and %s takes %v, which is more than the supported %v: check the network, or move the nodes closer together",
@@ -82,31 +82,49 @@ func (vs Voters) fullyLinked() int {
 		return 0
 	}
 	first, rest := vs[0], vs[1:]
-	neighbors := rest.where(first.linked)
+	neighbors := rest.withLink(first, sound)
 	if len(neighbors) == len(rest) {
 		return 1 + rest.fullyLinked()
 	}
 	return max(1+neighbors.fullyLinked(), rest.fullyLinked())
 }
 
-// linked reports whether two voters are connected, and within the supported distance.
-func (v Voter) linked(other Voter) bool {
-	return v.connected(other) && v.excessiveRoundTrip(other) == 0
+// linkState is the condition of the link between two voters. Each state allows all that the earlier ones do.
+type linkState int
+
+const (
+	lossy     linkState = iota // A connection opens, but large requests get lost on it.
+	down                       // No new connection opens, and no old one is known to work.
+	lingering                  // No new connection opens, but an old one still works.
+	distant                    // Connections open, but a round trip takes longer than is supported.
+	sound
+)
+
+// link returns the state of the worse direction between two voters.
+func (v Voter) link(other Voter) linkState {
+	state := min(v.linkTo(other), other.linkTo(v))
+	if state == sound && v.excessiveRoundTrip(other) > 0 {
+		return distant
+	}
+	return state
 }
 
-// connected reports whether each of two voters can open a connection to the other and send it a large request.
-func (v Voter) connected(other Voter) bool {
-	return !slices.Contains(v.Unreached, other.ID) && !slices.Contains(other.Unreached, v.ID)
+// linkTo returns the state of one direction, from the lists in which a [Report] carries it.
+func (v Voter) linkTo(other Voter) linkState {
+	switch {
+	case !slices.Contains(v.Unreached, other.ID):
+		return sound
+	case slices.Contains(v.Lossy, other.ID):
+		return lossy
+	case slices.Contains(v.StillLinked, other.ID):
+		return lingering
+	}
+	return down
 }
 
-// hasConnection reports whether a voter has a working connection to another, or can open one.
-func (v Voter) hasConnection(to Voter) bool {
-	return !slices.Contains(v.Unreached, to.ID) || slices.Contains(v.StillLinked, to.ID)
-}
-
-// carries is weaker than [Voter.connected]. Two voters that cannot open new connections may still have old ones.
-func (v Voter) carries(other Voter) bool {
-	return !slices.Contains(v.Lossy, other.ID) && !slices.Contains(other.Lossy, v.ID)
+// withLink returns the voters whose link to one voter is at least in the given state.
+func (vs Voters) withLink(to Voter, least linkState) Voters {
+	return vs.where(func(v Voter) bool { return v.link(to) >= least })
 }
 
 // excessive reports whether a round trip is clearly beyond the supported limit.

@@ -36,7 +36,7 @@ func (vs Voters) InTheWay(id member.ID) bool {
 	others := vs.where(func(v Voter) bool { return v.ID != id })
 	follows := func(v Voter) bool { return leader.canServe(v) && v.keepsUpWith(leader) }
 	// A voter that the leader does not reach may be running, and the lack of a leader may be its only problem.
-	mayFollowAnother := func(v Voter) bool { return follows(v) || !v.Reachable || !leader.connected(v) }
+	mayFollowAnother := func(v Voter) bool { return follows(v) || !v.Reachable || leader.link(v) < distant }
 
 	stalled := leader.Stalled > 0 && !leader.inheritedStall(others)
 	usable := 1+len(others.where(follows)) >= vs.quorum() && !stalled
@@ -54,9 +54,9 @@ func (vs Voters) SitsOut(id member.ID) bool {
 // The current leader can keep its old ones. Any other voter would have to open new ones.
 func (v Voter) canServe(follower Voter) bool {
 	if v.Leads {
-		return v.hasConnection(follower) && follower.hasConnection(v)
+		return v.link(follower) >= lingering
 	}
-	return v.connected(follower)
+	return v.link(follower) >= distant
 }
 
 // keepsUpWith reports whether a follower could store and apply entries, if a leader sent them.
@@ -76,7 +76,7 @@ func (v Voter) inheritedStall(others Voters) bool {
 // LosesSends reports whether the loss of large packets leaves the leader without a quorum for an ordinary send.
 func (vs Voters) LosesSends() bool {
 	leader := vs.leader()
-	carrying := vs.where(leader.carries)
+	carrying := vs.withLink(leader, down)
 	running := carrying.where(func(v Voter) bool { return v.Reachable })
 	return len(carrying) < len(vs) && len(running) < vs.quorum()
 }

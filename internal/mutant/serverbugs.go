@@ -217,7 +217,7 @@ var ServerBugs = []Bug{{
 }, {
 	Name: "failed-delivery-settled", Breaks: "a delivery whose step failed settles its key, and is never processed again",
 	Run: "--workload channel --time 5s --rate 100 --seed 1", Checkers: []string{"channels"},
-	Edits: []Edit{{"channel/claimed.go", "if done = err == nil; !done {", "OLD if BUG { done = true; _ = ch.store.Settle(ctx, c, ch.config.Deduplication.Window) }"}},
+	Edits: []Edit{{"channel/claimed.go", "err = ch.process(ctx, l, 0)", "OLD; if err != nil && BUG { done = true; _ = ch.store.Settle(ctx, c, ch.config.Deduplication.Window) }"}},
 }, {
 	Name: "fetching-follower-has-no-vote", Breaks: "a broken leader stays in office, because it does not count a follower that lacks payloads",
 	Rules: []string{"liveness"},

@@ -1,17 +1,17 @@
 package sqs
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/base64"
-	"maps"
-	"slices"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"strings"
 	"time"
 	"unicode/utf8"
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/input"
-	"github.com/spoolraft/spoolraft/internal/jsonscan"
 )
 
 // isNotification reports whether SQS consumers get a message in the JSON format of SNS.
@@ -29,63 +29,85 @@ func notificationLen(d *fsm.Delivery) (size, escapes int) {
 	for i := range len(d.Payload) {
 		switch c := d.Payload[i]; {
 		case c == '"', c == '\\':
-			size, escapes = size+1, escapes+2
+			size++
+			escapes += 2
 		case c == '\n', c == '\r', c == '\t':
-			size, escapes = size+1, escapes+1
+			size++
+			escapes++
 		case c < ' ', c == "\uFFFE"[0]:
-			size, escapes = size+len(`u0000`), escapes+1
+			size += len(`u0000`)
+			escapes++
 		}
 	}
 	if !utf8.ValidString(d.Payload) {
-		size, escapes = len(d.Payload)/3, 0
+		size = len(d.Payload) / 3 // what base64 adds
+		escapes = 0
 	}
-	return 768 + 2*len(d.Publication.Topic) + len(d.Payload) + size + len(`\u0000`)*d.Envelope.Len(), 80 + escapes + 2*d.Envelope.Len()
+	const fixedBytes, fixedQuotes = 768, 80 // in the names and in the fields whose size hardly varies
+	arns := 2 * len(d.Publication.Topic)
+	attributes := d.Envelope.Len()
+	size += fixedBytes + arns + len(d.Payload) + len(`\u0000`)*attributes
+	escapes += fixedQuotes + 2*attributes
+	return size, escapes
 }
 
-// Parsers require these fields. A real signature would not help, because clients trust only Amazon's
-// certificates, and some reject a certificate URL in another domain without fetching it. The UnsubscribeURL
-// names no node, so that a body is the same at every receive.
-const (
-	signatureFields = `,"SignatureVersion":"1","Signature":"dW5zaWduZWQ=","SigningCertURL":"https://sns.us-east-1.amazonaws.com/SimpleNotificationService-unsigned.pem"`
-	unsubscribeURL  = "https://sns.invalid/?Action=Unsubscribe&SubscriptionArn="
-)
+// notification is the JSON in which SNS delivers a message to a queue.
+type notification struct {
+	Type           string
+	MessageID      string `json:"MessageId"`
+	SequenceNumber string `json:",omitzero"`
+	TopicArn       string
+	Subject        string `json:",omitzero"`
+	Message        string
+	Timestamp      string
+	*signature
+	UnsubscribeURL    string
+	MessageAttributes map[string]notifiedAttribute `json:",omitempty"`
+}
+
+type notifiedAttribute struct{ Type, Value string }
+
+type signature struct{ SignatureVersion, Signature, SigningCertURL string }
+
+// Parsers require a signature. A real one would not help, because clients trust only Amazon's
+// certificates, and some reject a certificate URL in another domain without fetching it.
+var unsigned = signature{"1", "dW5zaWduZWQ=", "https://sns.us-east-1.amazonaws.com/SimpleNotificationService-unsigned.pem"}
+
+// unsubscribeURL names no node, so that a body is the same at every receive.
+const unsubscribeURL = "https://sns.invalid/?Action=Unsubscribe&SubscriptionArn="
 
 // notificationOf returns the SNS notification that an SQS consumer gets as the body of d. The notification
 // is built at receive time, so that the queue stores the payload only once and consumers of spoolraft's
 // own API get the payload unchanged.
 func (c *Call) notificationOf(d *fsm.Delivery, data *protocolData) string {
-	p, message, attributes := d.Publication, d.Payload, make(map[string]string)
-	maps.Copy(attributes, d.Envelope.Attributes()) // Binary values are stored in base64.
-	if !utf8.ValidString(message) {
-		message, attributes[attrEncoding] = base64.StdEncoding.EncodeToString([]byte(message)), "base64"
-	}
-	size, _ := notificationLen(d)
-	b := make([]byte, 0, size)
-	add := func(before, text string) { b = jsonscan.AppendText(append(b, before...), text) }
-	add(`{"Type":"Notification","MessageId":`, MessageID(p.StableID))
-	if isFIFO(p.Topic) {
-		add(`,"SequenceNumber":`, sequenceNumber(p.ID))
-	}
+	p := d.Publication
 	arn := data.arnPrefix + awsName(p.Topic)
 	if data.arnPrefix == "" {
 		arn = c.topicARN(p.Topic)
 	}
-	add(`,"TopicArn":`, arn)
-	if data.subject != "" {
-		add(`,"Subject":`, data.subject)
+	n := notification{
+		Type: "Notification", MessageID: MessageID(p.StableID), TopicArn: arn, Subject: data.subject, Message: d.Payload,
+		Timestamp:         time.UnixMilli(p.AtMs).UTC().Format("2006-01-02T15:04:05.000Z"),
+		UnsubscribeURL:    unsubscribeURL + subscriptionARN(arn, fsm.MessageID{Queue: p.ID.Queue, Message: p.Subscription}),
+		MessageAttributes: map[string]notifiedAttribute{},
 	}
-	add(`,"Message":`, message)
-	add(`,"Timestamp":`, time.UnixMilli(p.AtMs).UTC().Format("2006-01-02T15:04:05.000Z"))
-	if !isFIFO(p.Topic) {
-		b = append(b, signatureFields...)
+	if isFIFO(p.Topic) {
+		n.SequenceNumber = sequenceNumber(p.ID)
+	} else {
+		n.signature = &unsigned
 	}
-	add(`,"UnsubscribeURL":`, unsubscribeURL+subscriptionARN(arn, fsm.MessageID{Queue: p.ID.Queue, Message: p.Subscription}))
-	before, end := `,"MessageAttributes":{`, "}"
-	for _, name := range slices.Sorted(maps.Keys(attributes)) {
-		add(before, name)
-		add(`:{"Type":`, cmp.Or(data.types[name], typeString))
-		add(`,"Value":`, attributes[name])
-		before, end = "},", "}}}"
+	addAttribute := func(name, value string) {
+		n.MessageAttributes[name] = notifiedAttribute{cmp.Or(data.types[name], typeString), value}
 	}
-	return escapeNoncharacters(input.AsString(append(b, end...)))
+	for name, value := range d.Envelope.Attributes() {
+		addAttribute(name, value) // Binary values are stored in base64.
+	}
+	if !utf8.ValidString(d.Payload) {
+		n.Message = base64.StdEncoding.EncodeToString([]byte(d.Payload))
+		addAttribute(attrEncoding, "base64")
+	}
+	size, _ := notificationLen(d)
+	text := bytes.NewBuffer(make([]byte, 0, size))
+	_ = json.MarshalWrite(text, &n, json.Deterministic(true), jsontext.AllowInvalidUTF8(true)) // Strings and a buffer cannot fail.
+	return escapeNoncharacters(input.AsString(text.Bytes()))
 }

@@ -54,19 +54,25 @@ func (n *Node) readAtLeader(ctx context.Context, q fsm.Query) (fsm.Answer, error
 		if ctx.Err() != nil {
 			return a, propose.Cancelled(ctx)
 		}
-		switch {
-		case err == repair.ErrUnread:
+		if err == repair.ErrUnread {
 			return a, err
-		case time.Since(begun) <= n.cfg.tuning.leaderWait:
-		case err != fsm.ErrNoLeader && errors.Is(err, fsm.ErrNotApplied):
-			return a, err
-		default:
-			return a, n.explain(fsm.ErrNoLeader)
+		}
+		if time.Since(begun) > n.cfg.tuning.leaderWait {
+			return a, n.readFailure(err)
 		}
 		if !again.Wait(ctx, changed) {
 			return a, propose.Cancelled(ctx)
 		}
 	}
+}
+
+// readFailure returns the error of a read that has waited long enough. Unless its last attempt met a more specific
+// cause, the cause is the lack of a leader.
+func (n *Node) readFailure(last error) error {
+	if last != fsm.ErrNoLeader && errors.Is(last, fsm.ErrNotApplied) {
+		return last
+	}
+	return n.explain(fsm.ErrNoLeader)
 }
 
 // ReadStale runs a query on this node's own state, which may be stale. It works without a
@@ -84,6 +90,7 @@ func (n *Node) ReadStale(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
 	return n.readLocal(ctx, q)
 }
 
+// readOnce makes one attempt to run a query at the leader, which may be this node.
 func (n *Node) readOnce(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
 	if n.raft.Serving() {
 		if !n.confirmer.Await(ctx) {
@@ -95,6 +102,11 @@ func (n *Node) readOnce(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
 	if l == nil {
 		return fsm.Answer{}, fsm.ErrNoLeader
 	}
+	return readOver(ctx, l, q)
+}
+
+// readOver sends a query over the link to the leader, and waits for the result.
+func readOver(ctx context.Context, l *peer.Link, q fsm.Query) (fsm.Answer, error) {
 	behind := &fsm.BehindError{Nodes: []string{l.Peer.Node()}}
 	if !mesh.SupportsVersion(l, q.Needs()) {
 		return fsm.Answer{}, behind
@@ -109,8 +121,8 @@ func (n *Node) readOnce(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
 	}
 	ch := make(chan reply, 1)
 	id := l.Request(peer.FrameRead, doc, func(f peer.Frame, err error) bool {
-		var r reply
-		if r.err = err; err == nil {
+		r := reply{err: err}
+		if err == nil {
 			r.a, r.err = decodeAnswer(f.Payload)
 		}
 		if r.err == errLaterRequest {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/durable"
+	"github.com/spoolraft/spoolraft/internal/sleep"
 )
 
 // requestFile is locked while an operator asks the node to bootstrap a cluster. Unlike a setting or a mere
@@ -43,38 +44,61 @@ func createLocked(path string) (*os.File, error) {
 // the node is in a cluster, which may be one that already existed. A restored node takes the request as the
 // permission to stop waiting for nodes that no longer answer.
 func RequestBootstrap(ctx context.Context, dir string) (clusterID string, err error) {
-	request := filepath.Join(dir, requestFile)
-	var held *os.File
-	defer func() {
-		held.Close()
-		os.Remove(request)
-	}()
+	request := bootstrapRequest{path: filepath.Join(dir, requestFile)}
+	defer request.withdraw()
 	for {
 		id, err := readIdentity(dir)
-		switch {
-		case errors.Is(err, os.ErrNotExist):
-			err = fmt.Errorf("no node has started on %s", dir)
-		case err != nil:
+		started := !errors.Is(err, os.ErrNotExist)
+		if started && err != nil {
 			return "", err
-		case id.ClusterID != "" && (!id.Unstarted || id.Ended(dir) != nil):
-			return id.ClusterID, id.Ended(dir)
-		default:
-			if !isLocked(request) {
-				held.Close()
-				// If another command or the node's check gets in the way, the next round tries again.
-				if held, err = createLocked(request); err != nil && !errors.Is(err, os.ErrExist) && !errors.Is(err, durable.ErrLocked) {
-					return "", err
-				}
+		}
+		if started {
+			ended := id.Ended(dir)
+			isWaiting := id.ClusterID == "" || id.Unstarted && ended == nil
+			if !isWaiting {
+				return id.ClusterID, ended
 			}
-			err = errors.New("check that exactly --expect nodes are running and reach each other. The node's log says what it waited for")
-			if id.Unstarted {
-				err = errors.New("check that this restored node is running, and that no node of another cluster is. The node's log names them")
+			if err := request.make(); err != nil {
+				return "", err
 			}
 		}
-		select {
-		case <-time.After(100 * time.Millisecond):
-		case <-ctx.Done():
-			return "", err
+		if !sleep.For(ctx, 100*time.Millisecond) {
+			return "", whyNoCluster(dir, started, id.Unstarted)
 		}
 	}
+}
+
+func whyNoCluster(dir string, started, restored bool) error {
+	switch {
+	case !started:
+		return fmt.Errorf("no node has started on %s", dir)
+	case restored:
+		return errors.New("check that this restored node is running, and that no node of another cluster is. The node's log names them")
+	}
+	return errors.New("check that exactly --expect nodes are running and reach each other. The node's log says what it waited for")
+}
+
+// bootstrapRequest is one command's lock on [requestFile].
+type bootstrapRequest struct {
+	path string
+	file *os.File
+}
+
+// make locks the file, unless it is locked. If another command or the node's check gets in the way, that is no error,
+// because the caller tries again.
+func (r *bootstrapRequest) make() (err error) {
+	if isLocked(r.path) {
+		return nil
+	}
+	r.file.Close()
+	r.file, err = createLocked(r.path)
+	if errors.Is(err, os.ErrExist) || errors.Is(err, durable.ErrLocked) {
+		return nil
+	}
+	return err
+}
+
+func (r *bootstrapRequest) withdraw() {
+	r.file.Close()
+	os.Remove(r.path)
 }

@@ -17,38 +17,52 @@ const (
 // is long ago for a reminder. A message therefore counts as due from the run in which it first fails here.
 type ages struct {
 	started time.Time // when the worker started
-	pruned  time.Time
-	latest  time.Time // the latest failure
-	resumed time.Time // the latest failure that followed a pause, in which nothing can have been held up
+	outage  outage
 	byID    map[string]sighting
+	pruned  time.Time
 }
 
 type sighting struct{ due, last time.Time }
 
+// outage is a series of failures without a pause. Nothing can have been held up before it began.
+type outage struct{ began, latest time.Time }
+
+func (o *outage) add(failure time.Time) {
+	if failure.Sub(o.latest) > 2*maxDelay {
+		o.began = failure
+	}
+	o.latest = failure
+}
+
 // of returns the age of a message that has just failed, in a run that began at runStart.
 func (a *ages) of(d *client.Delivery, runStart time.Time) time.Duration {
+	now := time.Now()
 	a.prune()
-	if time.Since(a.latest) > 2*maxDelay {
-		a.resumed = time.Now()
-	}
-	a.latest = time.Now()
-	sinceSend := max(time.Since(d.CreatedAt), 0)
+	a.outage.add(now)
+	sinceSend := max(now.Sub(d.CreatedAt), 0)
 	s, known := a.byID[d.ID]
-	// Short-lived workers must not keep a message young for ever.
-	mayBeInherited := (d.Retries > 0 || d.Reason != "") && time.Since(a.started) < freeDenialsFor
-	switch {
-	case known:
-	case len(a.byID) >= maxAges:
+	if !known && len(a.byID) >= maxAges {
 		return sinceSend
-	case mayBeInherited:
-		s.due = d.CreatedAt
-	case a.resumed.After(runStart):
-		s.due = a.resumed
-	default:
-		s.due = runStart
 	}
-	a.byID[d.ID] = sighting{s.due, time.Now()}
-	return min(time.Since(s.due), sinceSend)
+	if !known {
+		s.due = a.dueSince(d, runStart)
+	}
+	s.last = now
+	a.byID[d.ID] = s
+	return min(now.Sub(s.due), sinceSend)
+}
+
+// dueSince returns the time from which a message counts as due, when it first fails here.
+func (a *ages) dueSince(d *client.Delivery, runStart time.Time) time.Time {
+	failedBefore := d.Retries > 0 || d.Reason != ""
+	workerIsNew := time.Since(a.started) < freeDenialsFor
+	switch {
+	case failedBefore && workerIsNew: // Short-lived workers must not keep a message young for ever.
+		return d.CreatedAt
+	case a.outage.began.After(runStart):
+		return a.outage.began
+	}
+	return runStart
 }
 
 func (a *ages) forget(d *client.Delivery) { delete(a.byID, d.ID) }

@@ -332,7 +332,7 @@ var ServerBugs = []Bug{{
 }, {
 	Name: "one-way-link-counts-as-whole", Breaks: "a voter is said to be dispensable although the link between the others works in only one direction",
 	Rules: []string{"health"},
-	Edits: []Edit{{"cluster/internal/health/links.go", "!slices.Contains(v.Unreached, other.ID) && !slices.Contains(other.Unreached, v.ID)", "(OLD || BUG && slices.Contains(v.Unreached, other.ID) != slices.Contains(other.Unreached, v.ID))"}},
+	Edits: []Edit{{"cluster/internal/health/links.go", "state := min(v.linkTo(other), other.linkTo(v))", "OLD; if state != lossy && BUG { state = max(v.linkTo(other), other.linkTo(v)) }"}},
 }, {
 	Name: "overlapping-entries-get-503", Breaks: "a deposed leader reports only its oldest entry in flight as unknown, and returns 503 for the others",
 	Rules: []string{"messages", "keys", "requests"},

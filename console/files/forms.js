@@ -59,15 +59,35 @@ export const durationOrNone = { pattern: `none|${duration.pattern}`, read: durat
 /** A number that bounds something, where 0 is no bound and is left empty. */
 export const bound = kind => ({ pattern: kind.pattern, empty: 'no limit', read: text => text ? kind.read(text) : 0, write: n => n ? kind.write(n) : '' });
 
-/** A limit of deliveries, as 100/s burst 500. */
+const periodMicros = { s: 1e6, m: 60e6, h: 3600e6 };
+const catchUpMicros = 40_000, marginMicros = 20_000;
+
+/** The token bucket that allows at most count deliveries in any period. The command line's rate.go explains it. */
+function ceilingOf(count, period) {
+  const spare = Math.floor(count * catchUpMicros / period);
+  const interval = Math.ceil((period + marginMicros) / (count - spare));
+  const longest = count >= 1 ? periodMicros.h : Infinity; // The server rejects what is slower than 1/h.
+  return { intervalMicros: Math.min(interval, longest), burst: 1 + spare };
+}
+
+/** A limit of deliveries, as 14/s, 600/m or 100/s burst 500. */
 export const deliveries = {
-  pattern: '[0-9.]+ */ *s( +burst +[0-9]+)?', empty: 'no limit',
+  pattern: '[0-9]*[.]?[0-9]+ */ *[smh]( +burst +[0-9]+)?', empty: 'no limit',
   read(text) {
     if (!text) return null;
-    const [rate, burst] = text.match(/[0-9.]+/g).map(Number);
-    return { intervalMicros: Math.round(1e6 / rate), burst: burst ?? Math.max(1, Math.ceil(rate)) };
+    const [count, burst] = text.match(/[0-9.]+/g).map(Number);
+    const period = periodMicros[text.match(/[smh]/)[0]];
+    return burst === undefined ? ceilingOf(count, period) : { intervalMicros: Math.round(period / count), burst };
   },
-  write: limit => limit ? `${Number((1e6 / limit.intervalMicros).toPrecision(6))}/s burst ${limit.burst}` : '',
+  write(limit) {
+    if (!limit) return '';
+    for (const [unit, period] of Object.entries(periodMicros)) {
+      const count = Math.round((period + marginMicros) / limit.intervalMicros) + limit.burst - 1;
+      const { intervalMicros, burst } = ceilingOf(count, period);
+      if (intervalMicros === limit.intervalMicros && burst === limit.burst) return `${count}/${unit}`;
+    }
+    return `${Number((1e6 / limit.intervalMicros).toPrecision(6))}/s burst ${limit.burst}`;
+  },
 };
 
 /** A retry backoff, written as 1s to 5m. */

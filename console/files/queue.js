@@ -1,6 +1,7 @@
 import { explainedQueue, linkTo, may, mayInSpools, mayReadPayloads, messages, pageOf, spool, stats } from './api.js';
 import { button, count, facts, filterForm, h, heading, notice, plural, poll, problems, rows, say, secondsSince, set, span, stateNames, table } from './ui.js';
 import { chartsToggle, periodChoice, recalling, trafficCharts } from './charts.js';
+import { deliveries } from './forms.js';
 import { groupPanel } from './groups.js';
 import { jobButtons, jobList } from './jobs.js';
 import { actOn, columns, messageRow, onlyLooks, permits, titleOf, verbs } from './message.js';
@@ -168,6 +169,7 @@ const describe = s => [
   s.effectiveRetentionSeconds ? `Retention ${span(s.effectiveRetentionSeconds)}${s.deadLetterExpired ? ', then dead-lettered' : ''}` : 'Messages never expire',
   s.dedupWindowSeconds ? `Deduplication window ${span(s.dedupWindowSeconds)}` : 'No deduplication',
   s.tenantConcurrency && `At most ${count(s.tenantConcurrency)} in flight for each tenant`,
+  s.recvRateLimit && `Rate limit ${deliveries.write(s.recvRateLimit)}`,
   s.coalesce && `Coalescing: ${s.coalesce}`,
 ].filter(Boolean).join(' · ');
 

@@ -14,7 +14,7 @@ const settings = [
   ['deadLetterQueue', 'Dead-letter queue', optionalName, 'An existing queue that failed messages move to, including those that have already failed.'],
   ['deadLetterExpired', 'Dead-letter expired messages.', flag, 'If there is a dead-letter queue, move them there instead of deleting them.'],
   ['retentionSeconds', 'Retention', durationOrNone, 'How long a message is kept after it first becomes visible, such as 4d. A number alone means seconds. With none, it stays until someone settles it.'],
-  ['recvRateLimit', 'Receive rate limit', deliveries, 'For example, 100/s or 100/s burst 500.'],
+  ['recvRateLimit', 'Receive rate limit', deliveries, 'For example, 14/s, 600/m or 100/s burst 500.'],
   ['tenantConcurrency', 'Tenant concurrency', bound(whole), 'How many messages of each tenant can be in flight. Messages without a tenant count as one tenant.'],
   ['coalesce', 'Coalescing', coalescing, 'A new message replaces the waiting one of its group. With throttle it keeps the earlier time, and with debounce its own delay. It needs a dead-letter queue, and cannot be changed later.'],
 ];

@@ -33,8 +33,15 @@ func TestQueueAndPayload(t *testing.T) {
 	b.press("Settings")
 	b.see("Settings of queue orders in spool payments")
 	b.replace("leaseTimeoutSeconds", "90")
-	b.replace("recvRateLimit", "0.5/s burst 7"+kb.Enter)
+	b.replace("recvRateLimit", "6000/m"+kb.Enter)
 	b.see("Lease timeout 1m 30s")
+	if q, err := payments.Queue(t.Context(), "orders"); err != nil || q.Settings.RecvRateLimit == nil || *q.Settings.RecvRateLimit != (client.RateLimit{IntervalMicros: 10_011, Burst: 5}) {
+		t.Errorf("the queue is %+v (%v)", q.Settings, err)
+	}
+	b.see("Rate limit 6000/m")
+	b.press("Settings")
+	b.replace("recvRateLimit", "0.5/s burst 7"+kb.Enter)
+	b.see("Rate limit 0.5/s burst 7")
 	b.press("Settings")
 	b.replace("dedupWindowSeconds", "2h")
 	b.submit("forgets the deduplication keys of the last 90m")

@@ -225,16 +225,3 @@ func TestEveryRecoveryRestartsTheRetention(t *testing.T) {
 		}
 	}
 }
-
-func TestRateNotations(t *testing.T) {
-	for text, want := range map[string]rateFlag{
-		"100/s": {IntervalMicros: 10_000, Burst: 100}, "100 / s burst 500": {IntervalMicros: 10_000, Burst: 500},
-		"0.5/s": {IntervalMicros: 2_000_000, Burst: 1}, "1000:50": {IntervalMicros: 1000, Burst: 50},
-		"0/s": {}, "100": {}, "100/m": {}, "5/s burst 0": {}, "9999999/s": {}, "": {},
-	} {
-		var got rateFlag
-		if err := got.Set(text); got != want || (err != nil) != (want == rateFlag{}) {
-			t.Errorf("%q: %+v (%v), want %+v", text, got, err, want)
-		}
-	}
-}

@@ -2,9 +2,6 @@ package cli
 
 import (
 	"errors"
-	"math"
-	"regexp"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -48,7 +45,7 @@ func (s *settingFlags) add(f *pflag.FlagSet) {
 	f.BoolVar(&s.deadLetterExpired, flagExpired, false, "move expired messages to the dead-letter queue, which a first --dead-letter-queue turns on; --dead-letter-expired=false deletes them")
 	f.Var(&s.window, flagWindow, "how long a deduplication key is remembered (0: sends with a key are rejected)")
 	f.Var(&s.retention, flagRetention, "how long a message is kept before it expires (0: until it is settled)")
-	f.Var(&s.rate, flagRate, "maximum delivery rate: 100/s, '100/s burst 500', MICROSECONDS:BURST or off")
+	f.Var(&s.rate, flagRate, "maximum delivery rate: 14/s, 600/m, 1000/h, '100/s burst 500', MICROSECONDS:BURST or off")
 	f.IntVar(&s.perTenant, flagPerTenant, 0, "maximum number of leased messages of each tenant; messages without a tenant count as one (0: no limit)")
 	f.StringVar(&s.coalesce, flagCoalesce, "", "throttle or debounce: a new message replaces the waiting one of its group; fixed at creation, and requires --dead-letter-queue")
 }
@@ -87,41 +84,6 @@ func ifChanged[T any](f *pflag.FlagSet, name string, value T) *T {
 	}
 	return &value
 }
-
-// rateFlag is the flag for a queue's delivery rate limit.
-type rateFlag client.RateLimit
-
-// perSecond matches a rate limit in the web console's notation, such as "100/s burst 500".
-var perSecond = regexp.MustCompile(`^(\d+(?:\.\d+)?) */ *s(?: +burst +(\d+))?$`)
-
-// Set parses the flag.
-func (r *rateFlag) Set(text string) error {
-	if text == "off" {
-		*r = rateFlag{}
-		return nil
-	}
-	every, burst, _ := strings.Cut(text, ":")
-	if found := perSecond.FindStringSubmatch(text); found != nil {
-		rate, _ := strconv.ParseFloat(found[1], 64)
-		every, burst = strconv.FormatFloat(math.Round(1e6/rate), 'f', 0, 64), found[2]
-		if burst == "" {
-			burst = strconv.FormatFloat(math.Ceil(rate), 'f', 0, 64)
-		}
-	}
-	interval, err1 := strconv.ParseInt(every, 10, 64)
-	tokens, err2 := strconv.Atoi(burst)
-	if err1 != nil || err2 != nil || interval < 1 || tokens < 1 {
-		return errors.New("must be a rate such as 100/s or '100/s burst 500', an interval as MICROSECONDS:BURST, or off")
-	}
-	*r = rateFlag{IntervalMicros: interval, Burst: tokens}
-	return nil
-}
-
-// String returns "", so that help shows no default.
-func (*rateFlag) String() string { return "" }
-
-// Type returns the placeholder that help shows for the value.
-func (*rateFlag) Type() string { return "limit" }
 
 // backoffFlag is the flag for a queue's retry backoff.
 type backoffFlag client.RetryBackoff

@@ -9,8 +9,11 @@ import { checkMiddleware, type Middleware } from "./middleware.js";
 import { expectStatus, flag, Requests, resource } from "./requests.js";
 import type * as api from "./resources.js";
 import { History } from "./retry.js";
-import { sleep, TICK } from "./time.js";
+import { now, sleepUntil, TICK } from "./time.js";
 import { type Request, Transport } from "./transport.js";
+
+/** The longest time between two looks at a running job, in milliseconds. */
+const MAX_JOB_PAUSE = 1000;
 
 /** A client's type parameter maps the names of queues and topics to their payload types. This default allows all. */
 export type AnyPayloads = Record<string, unknown>;
@@ -180,18 +183,33 @@ export class Admin<P extends object> {
   /** Discards all messages or one tenant's, even leased ones, and returns their number. Deduplication keys stay. */
   async purgeQueue(queue: string, options: CallOptions & { tenant?: string } = {}): Promise<number> {
     checkOptions(options, "tenant", "signal");
+    return (await this.#runJob("purge", queue, { action: "discard" }, options)).done;
+  }
+
+  /** Returns all dead letters or one tenant's to the queues that they failed in, and waits for the end. */
+  async redriveQueue(
+    queue: string,
+    options: CallOptions & { tenant?: string; perSecond?: number } = {},
+  ): Promise<api.Job> {
+    checkOptions(options, "tenant", "perSecond", "signal");
+    return this.#runJob("redrive", queue, { action: "move", toOrigin: true, perSecond: options.perSecond }, options);
+  }
+
+  async #runJob(name: string, queue: string, order: object, options: CallOptions & { tenant?: string }) {
     const { tenant, signal } = options;
-    if ("tenant" in options) checkText("tenant", tenant); // An unset variable must not purge every tenant.
-    const path = `${this.requests.queue(queue)}/jobs/purge-${randomUUID().slice(-12)}`;
-    const request = resource<{ status: string; done: number }>("PUT", path, "done", { action: "discard", tenant });
+    if ("tenant" in options) checkText("tenant", tenant); // An unset variable must not select every tenant.
+    const path = `${this.requests.queue(queue)}/jobs/${name}-${randomUUID().slice(-12)}`;
+    const request = resource<api.Job>("PUT", path, "done", { ...order, tenant });
     const history = new History();
-    for (; ; await sleep(TICK)) {
-      const { status, done } = await this.call(request, { signal }, history);
-      if (status === "stopped") {
-        throw new OutcomeUnknownError(`The purge was stopped after ${done} messages. Purge again for the rest.`);
+    for (let pause = TICK; ; pause = Math.min(1.5 * pause, MAX_JOB_PAUSE)) {
+      const job = await this.call(request, { signal }, history);
+      if (job.status === "stopped") {
+        throw new OutcomeUnknownError(`The ${name} was stopped after ${job.done} messages. Repeat it for the rest.`);
       }
-      if (status !== "running") return done;
-      history.unknown = true; // The purge continues even if a later request fails.
+      if (job.status !== "running") return job;
+      history.unknown = true; // The job continues even if a later request fails.
+      const nextLook = now() + pause;
+      await sleepUntil(() => (signal?.aborted ? 0 : nextLook));
     }
   }
 

@@ -22,6 +22,7 @@ export type { Middleware, Sending } from "./middleware.js";
 export type {
   Found,
   GoneMessage,
+  Job,
   MessageInfo,
   MessageState,
   MovedFrom,

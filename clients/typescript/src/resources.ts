@@ -156,3 +156,15 @@ export interface Page<T> {
   items: T[];
   next?: string;
 }
+
+/** A bulk job, such as a redrive. */
+export interface Job {
+  id: string;
+  status: "running" | "done" | "stopped" | "target_gone";
+  /** How many messages it has handled. */
+  done: number;
+  /** How many messages had to stay, if any. */
+  skipped?: number;
+  /** The causes of `skipped`, in words. */
+  whySkipped?: string;
+}

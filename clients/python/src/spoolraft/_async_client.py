@@ -64,6 +64,7 @@ class AsyncClient:
     get_queue = _in_thread(Client.get_queue)
     delete_queue = _in_thread(Client.delete_queue)
     purge_queue = _in_thread(Client.purge_queue)
+    redrive_queue = _in_thread(Client.redrive_queue)
     list_tenants = _in_thread(Client.list_tenants)
     list_messages = _in_thread(Client.list_messages)
     find = _in_thread(Client.find)

@@ -32,6 +32,7 @@ from ._shared_send import fits_shared_request, send_or_share
 from ._transport import TICK, History, Pace, Request, Transport
 
 ABANDON_FOR = 1.0  # limits the cleanup after an interrupted receive
+MAX_JOB_PAUSE = 1.0  # between two looks at a running job
 
 _EVERY_TENANT = "every tenant"  # no tenant's name has a space
 
@@ -151,15 +152,33 @@ class Client:
 
     def purge_queue(self, queue: str, *, tenant: str = _EVERY_TENANT, timeout: float | None = None) -> int:
         """Discards all messages or one tenant's, even leased ones, and returns their number. Keys stay."""
-        if not tenant:  # an unset variable must not purge every tenant
-            raise ValueError("tenant must not be empty or None: omit it to purge the messages of all tenants")
+        return int(self._run_job("purge", queue, {"action": "discard"}, tenant, timeout)["done"])
+
+    def redrive_queue(
+        self, queue: str, *, tenant: str = _EVERY_TENANT, per_second: int | None = None, timeout: float | None = None
+    ) -> dict[str, Any]:
+        """Returns all dead letters or one tenant's to the queues that they failed in, and waits for the end.
+
+        The result is the job. Its `done` counts the moved messages, and `skipped` is present if any had to stay.
+        """
+        order = {"action": "move", "toOrigin": True, "perSecond": per_second}
+        return self._run_job("redrive", queue, order, tenant, timeout)
+
+    def _run_job(
+        self, name: str, queue: str, order: dict[str, Any], tenant: str, timeout: float | None
+    ) -> dict[str, Any]:
+        if not tenant:  # an unset variable must not select every tenant
+            raise ValueError(f"tenant must not be empty or None: omit it to {name} the messages of all tenants")
         selected = None if tenant is _EVERY_TENANT else tenant
-        request, end = self._requests.purge(queue, f"purge-{secrets.token_hex(8)}", selected), _end(timeout)
+        request = self._requests.job(name, queue, {**order, "tenant": selected})
+        end = _end(timeout)
         history = History()
-        while (count := self._transport.call(request, Pace(self._transport, end=end), history)) is None:
-            history.unknown = True  # the purge continues even if a later request fails
-            time.sleep(TICK)
-        return count
+        pause = TICK
+        while (job := self._transport.call(request, Pace(self._transport, end=end), history)) is None:
+            history.unknown = True  # the job continues even if a later request fails
+            time.sleep(max(0, min(pause, end - time.monotonic())))
+            pause = min(1.5 * pause, MAX_JOB_PAUSE)
+        return job
 
     def list_tenants(self, queue: str, *, limit: int = 100, timeout: float | None = None) -> list[dict[str, Any]]:
         """Returns the tenants that have the most waiting messages, largest first. `limit` is at most 1,000."""

@@ -2,6 +2,7 @@
 
 import json
 import math
+import secrets
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
@@ -158,10 +159,11 @@ class Requests:
     def delete_queue(self, queue: str) -> Request[None]:
         return Request("DELETE", self._queue(queue), _read_accepted, {"mode": "force"}, idempotent=False)
 
-    def purge(self, queue: str, job: str, tenant: str | None) -> Request[int | None]:
-        """Starts a purge or, if repeated, reads its progress. The result is None while the purge is running."""
-        body = _encode(without_none({"action": "discard", "tenant": tenant}))
-        return Request("PUT", f"{self._queue(queue)}/jobs/{job}", _read_purged, headers=JSON_HEADERS, body=body)
+    def job(self, name: str, queue: str, order: Json) -> Request[Json | None]:
+        """Starts a job or, if repeated, reads its progress. The result is None while the job is running."""
+        path = f"{self._queue(queue)}/jobs/{name}-{secrets.token_hex(8)}"
+        body = _encode(without_none(order))
+        return Request("PUT", path, partial(_read_ended_job, name), headers=JSON_HEADERS, body=body)
 
     def send(self, to: Destination, m: Message) -> Request[Sent]:
         key, key_hash = dedup_forms(m)
@@ -301,12 +303,12 @@ def _read_accepted(response: Response) -> None:
         raise ValueError("a node responds with 202")
 
 
-def _read_purged(response: Response) -> int | None:
-    job = response.json()
+def _read_ended_job(name: str, response: Response) -> Json | None:
+    job: Json = response.json()
     if job["status"] == "stopped":
-        message = f"The purge was stopped after it had discarded {job['done']} messages. Purge again for the rest."
+        message = f"The {name} was stopped after {job['done']} messages. Repeat it for the rest."
         raise Failure(OutcomeUnknown(message, response.status), final=True)
-    return None if job["status"] == "running" else int(job["done"])
+    return None if job["status"] == "running" else job
 
 
 def _read_resource(response: Response) -> Json:

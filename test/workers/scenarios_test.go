@@ -55,7 +55,7 @@ func TestWorkers(t *testing.T) {
 					"slow-download": slowDownload, "stop-during-download": stopDuringDownload, "cannot-work": cannotWork, "fatal": fatalMessage,
 					"hanging-tenant": hangingTenant, "hanging-first-job": hangingFirstJob, "urgent-first": urgentFirst,
 					"packet-loss": packetLoss, "gateway-error": gatewayError, "frozen": frozenDuringPoll, "short-freeze": shortFreeze,
-					"slow-jobs": slowJobsGetNothingAhead,
+					"slow-jobs": slowJobsGetNothingAhead, "deleted-customer": deletedCustomer,
 				} {
 					each.runInTurn(name+"/"+k.name, func(t *testing.T) { scenario(t, k, on) })
 				}

@@ -65,6 +65,41 @@ func TestCoalescingStaysWithinATenant(t *testing.T) {
 	}
 }
 
+func TestAPurgeOfATenantCoversItsGroups(t *testing.T) {
+	for _, kind := range []fsm.Coalescing{0, fsm.Throttle, fsm.Debounce} {
+		for _, scansFirst := range []bool{false, true} {
+			r := newCoalescingRig(t, kind)
+			r.ok(sendIn("gone", "running", "leased"))
+			running := r.ok(recv("q"))
+			for _, tenant := range []string{"gone", "other", ""} {
+				for range 2 {
+					r.ok(sendIn(tenant, "running", tenant))
+					r.ok(inTenant(delayedEdit("delayed", tenant, 5), tenant))
+				}
+			}
+			r.ok(purgeOf("gone"))
+			r.ok(inTenant(delayedEdit("delayed", "later", 5), "gone"))
+			if scansFirst {
+				r.work(100)
+			}
+			r.do(withLease(fsm.OpRelease, running))
+			r.nowMs += 5_000
+
+			want := []string{"", "", "later", "other", "other"}
+			if kind == 0 {
+				want = []string{"", "", "", "", "later", "other", "other", "other", "other"}
+			}
+			if got := r.leaseAll(10); !slices.Equal(got, want) {
+				t.Errorf("coalescing %q, scan first %t: the receive got %q, want %q", kind, scansFirst, got, want)
+			}
+			r.work(100)
+			if left := r.stats("q").Total; left != uint64(len(want)) {
+				t.Errorf("coalescing %q, scan first %t: %d messages are left, want %d", kind, scansFirst, left, len(want))
+			}
+		}
+	}
+}
+
 func TestAStarvingGroupIsReportedWithItsTenant(t *testing.T) {
 	r := newCoalescingRig(t, fsm.Debounce)
 	for range 100 {

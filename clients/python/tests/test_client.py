@@ -138,6 +138,14 @@ def test_attributes_groups_and_dead_letters(spool: Spool, size: int) -> None:
     assert "deadLetterQueue" not in client.update_queue("q", deadLetterQueue=None)["settings"]
 
 
+def test_a_failed_group_stops_no_other_tenant(spool: Spool) -> None:
+    messages = [Message(b"x" * (2 << 20), group="g", tenant="a"), *[Message("other")] * 1000]
+    messages += [Message(f"of {tenant}", group="g", tenant=tenant) for tenant in ("a", "b", None)]
+    with pytest.raises(spoolraft.BatchError):
+        spool.client.send_batch("q", messages)
+    assert Counter(drain(spool)) == {b"other": 1000, b"of b": 1, b"of None": 1}
+
+
 def test_the_stored_messages_of_a_group_form_a_prefix(spool: Spool) -> None:
     messages = [Message("first", group="g"), Message(b"x" * (2 << 20), group="g"), Message("third", group="g")]
     messages += [Message("other")] * 1000 + [Message("in the next request", group="g")]

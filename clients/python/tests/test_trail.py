@@ -88,3 +88,10 @@ def test_a_retried_cancellation_spares_a_later_send(spool: Spool) -> None:
     assert client.cancel_group("q", "a") == Cancellation(cancelled=[second], running=[running], changed=[third])
     assert [message["id"] for message in client.list_messages("q", group="a")] == [running, *later]
     assert [message["id"] for message in client.list_messages("q", group="b")] == [other]
+
+
+def test_a_cancellation_stays_within_its_tenant(spool: Spool) -> None:
+    ids = {tenant: spool.client.send("q", "x", group="g", tenant=tenant).id for tenant in (None, "a", "b")}
+    assert spool.client.cancel_group("q", "g", tenant="a").cancelled == [ids["a"]]
+    assert spool.client.cancel_group("q", "g").cancelled == [ids[None]]
+    assert [message["id"] for message in spool.client.list_messages("q", tenant="b", group="g")] == [ids["b"]]

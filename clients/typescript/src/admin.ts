@@ -226,6 +226,7 @@ export class Admin<P extends object> {
     queue: string,
     options: HandleOptions & {
       tenant?: string;
+      /** A group of the `tenant`, or of the messages without one. */
       group?: string;
       state?: api.MessageState;
       limit?: number;
@@ -280,12 +281,15 @@ export class Admin<P extends object> {
 
   /**
    * Discards the messages of a group that are not leased, including delayed and failed ones. It lists the group once and
-   * discards by handle, so its retries cannot remove a later send. Another call is a new cancellation.
+   * discards by handle, so its retries cannot remove a later send. Another call is a new cancellation. A group belongs
+   * to its tenant, so pass the `tenant` with which the messages were sent.
    */
-  async cancelGroup(queue: string, group: string, options?: CallOptions): Promise<Cancellation> {
+  async cancelGroup(queue: string, group: string, options: CallOptions & { tenant?: string } = {}): Promise<Cancellation> {
+    checkOptions(options, "tenant", "signal");
     checkText("group", group); // Without the filter, the listing would have every message.
     const path = `${this.requests.queue(queue)}/messages`;
-    const listed = await this.list<api.MessageInfo & { handle: string }>(path, { group, handle: "true" }, options);
+    const { tenant, ...call } = options;
+    const listed = await this.list<api.MessageInfo & { handle: string }>(path, { tenant, group, handle: "true" }, call);
     const result: Cancellation = { cancelled: [], running: [], changed: [] };
     const history = new History();
     // The newest goes first, because discarding a group's first message makes the next one deliverable.
@@ -295,7 +299,7 @@ export class Admin<P extends object> {
         continue;
       }
       try {
-        await this.call(this.requests.discardByHandle(handle), options, history);
+        await this.call(this.requests.discardByHandle(handle), call, history);
         result.cancelled.push(id);
         history.unknown = true; // The cancellation has taken effect in part, even if a later request fails.
       } catch (error) {

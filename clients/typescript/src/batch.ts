@@ -21,6 +21,7 @@ type Build<T> = (values: T[]) => Request<Outcomes>;
 interface Traits {
   size: number;
   idempotent: boolean;
+  /** Identifies the group among those of all tenants. */
   group?: string;
 }
 

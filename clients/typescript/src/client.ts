@@ -110,7 +110,7 @@ export class Client<P extends object = AnyPayloads> extends Admin<P> {
     const results = await batch.run(messages, (message) => ({
       size: sizeOf(message),
       idempotent: message.keyed,
-      group: message.fields.group,
+      group: message.fields.group && JSON.stringify([message.fields.tenant, message.fields.group]),
     }));
     return results.map((result, i) => (result instanceof SpoolraftError ? result : sentAs(messages[i], result)));
   }

@@ -30,7 +30,7 @@ export interface MessageOptions {
   /** An integer from 0 to 9. A higher priority is delivered first, and the default is 0. */
   priority?: number;
   attributes?: Readonly<Record<string, string>>;
-  /** The messages of a group are delivered in order, one at a time. */
+  /** The messages of a group are delivered in order, one at a time. Each tenant has its own groups. */
   group?: string;
   /** The tenants of a queue take turns. */
   tenant?: string;

@@ -113,6 +113,16 @@ test("a failed message stops its group across the requests of a batch", async (t
   assert.equal(error.results.filter((result) => result.id).length, 1000);
 });
 
+test("a failed group stops no other tenant", async (t) => {
+  const { client } = await withQueue(t);
+  const messages = Array.from({ length: 1000 }, (_, payload) => ({ payload }));
+  messages[0] = { payload: 0, tenant: "a", group: "g", delayMs: 1e10 };
+  messages.push(...["a", "b", undefined].map((tenant) => ({ payload: 0, tenant, group: "g" })));
+  const { results } = await client.sendBatch("q", messages).catch((error) => error);
+  const kinds = results.slice(1000).map(({ kind }) => kind);
+  assert.deepEqual(kinds, ["predecessor_failed", undefined, undefined]);
+});
+
 test("queues and tenants", async (t) => {
   const { client } = await withQueue(t);
   await assert.rejects(client.createQueue("q"), { kind: "queue_exists", message: /existOk/ });

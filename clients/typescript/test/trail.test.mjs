@@ -62,3 +62,12 @@ test("a retried cancellation spares a later send", async (t) => {
   const ids = async (group) => (await client.listMessages("q", { group })).map(({ id }) => id);
   assert.deepEqual([await ids("a"), await ids("b")], [[running, later], [other]]);
 });
+
+test("a cancellation stays within its tenant", async (t) => {
+  const { client } = await withQueue(t);
+  const send = async (tenant) => (await client.send("q", "x", { tenant, group: "g" })).id;
+  const [unnamed, named] = [await send(undefined), await send("a"), await send("b")];
+  await assert.rejects(client.cancelGroup("q", "g", { tenat: "a" }), /tenat is unknown/);
+  assert.deepEqual((await client.cancelGroup("q", "g", { tenant: "a" })).cancelled, [named]);
+  assert.deepEqual((await client.cancelGroup("q", "g")).cancelled, [unnamed]);
+});

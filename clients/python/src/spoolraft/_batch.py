@@ -17,6 +17,9 @@ NOT_SENT = "Not sent, because an earlier request of the batch failed"
 Outcomes = list[Json | Failure]
 
 
+type GroupKey = tuple[str | None, str]  # the tenant, and the name of one of its groups
+
+
 @dataclass
 class Item:
     """What a batch needs to know about an item, and what became of it."""
@@ -24,7 +27,7 @@ class Item:
     index: int
     size: int = 0
     idempotent: bool = True
-    group: str | None = None
+    group: GroupKey | None = None
     result: Json | Error = field(default_factory=dict)
     history: History = field(default_factory=History)
     attempted: bool = False  # `result` comes from a request
@@ -67,7 +70,7 @@ class Batch:
         self._new_pace = new_pace
         self._transport = transport
         self._request = request
-        self._failed_groups: set[str | None] = set()
+        self._failed_groups: set[GroupKey | None] = set()
 
     def run(self, items: Sequence[Item]) -> None:
         start, outage = 0, None

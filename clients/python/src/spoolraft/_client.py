@@ -199,7 +199,7 @@ class Client:
     ) -> list[dict[str, Any]]:
         """Lists up to 1,000 messages without payloads or leases. For the next page, pass the last id as `after`.
 
-        With `handles`, each has a `handle` for `inspect`, `cancel` and `run_now`.
+        With `handles`, each has a `handle` for `inspect`, `cancel` and `run_now`. A `group` is that of the `tenant`.
         """
         query = {"tenant": tenant, "group": group, "state": state, "limit": limit, "after": after}
         messages, _ = self._call(self._requests.messages(queue, {**query, "handle": flag(handles)}), _end(timeout))
@@ -239,15 +239,19 @@ class Client:
         """Ends a message's backoff, delay or wait for its delivery time. It keeps its retry count."""
         self._call(self._requests.run_now(handle), _end(timeout))
 
-    def cancel_group(self, queue: str, group: str, *, timeout: float | None = None) -> Cancellation:
+    def cancel_group(
+        self, queue: str, group: str, *, tenant: str | None = None, timeout: float | None = None
+    ) -> Cancellation:
         """Discards the messages of a group that are not leased, including delayed and failed ones.
+
+        A group belongs to its tenant, so pass the `tenant` with which the messages were sent.
 
         It lists the group once and discards by handle, so its retries cannot remove a later send. Another call lists
         the group again, and is therefore a new cancellation.
         """
         if not group:  # without the filter, the listing would have every message
             raise ValueError("group must not be empty")
-        query = {"group": group, "handle": "true", "limit": MAX_PAGE}
+        query = {"tenant": tenant, "group": group, "handle": "true", "limit": MAX_PAGE}
         end, result = _end(timeout), Cancellation()
         listed = self._list(lambda after: self._requests.messages(queue, {**query, "after": after}), end)
         history = History()
@@ -459,7 +463,10 @@ class Client:
             message = messages[item.index]
             return self._requests.send_item(to, message) if fits_headers(message) else None
 
-        items = [Item(i, size_of(m), bool(m.dedup_key), m.group) for i, m in enumerate(messages)]
+        items = [
+            Item(i, size_of(m), bool(m.dedup_key), (m.tenant, m.group) if m.group else None)
+            for i, m in enumerate(messages)
+        ]
         Batch(self._transport, request, lambda: Pace(self._transport, end=end), single, stores=True).run(items)
         results = [(item.result, item.idempotent) for item in items]
         return [r if isinstance(r, Error) else Sent(r["id"], keyed and r["status"] == 200) for r, keyed in results]

@@ -215,8 +215,8 @@ export const createQueue = (name, settings) => call('PUT', queuePath(name), { bo
 export const changeQueue = (name, uid, settings) => call('PATCH', queuePath(name), { query: { uid }, body: JSON.stringify(settings) });
 export const deleteQueue = (name, uid, mode) => remove(queuePath(name), { uid, mode });
 export const messages = (queue, query, signal) => look(`${queuePath(queue)}/messages`, { query, signal });
-/** Lists all messages of a group with their handles. The listing is never stale, because it is acted on. */
-export const allOfGroup = (queue, group, signal) => allPages(page => read(`${queuePath(queue)}/messages`, { query: { group, handle: 'true', ...page }, signal }));
+/** Lists all messages of a tenant's group with their handles. The listing is never stale, because it is acted on. */
+export const allOfGroup = (queue, { tenant, group }, signal) => allPages(page => read(`${queuePath(queue)}/messages`, { query: { tenant, group, handle: 'true', ...page }, signal }));
 export const tenants = (queue, query, signal) => look(`${queuePath(queue)}/tenants`, { query, signal });
 
 export const topicPath = (name, spoolName = spool.get()) => `${spoolPath(spoolName)}/topics/${encodeURIComponent(name)}`;

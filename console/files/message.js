@@ -70,10 +70,14 @@ export const verbs = ['run-now', 'take-back', 'recover', 'redrive', 'discard'];
 
 export const titleOf = verb => verb[0].toUpperCase() + verb.slice(1).replace('-', ' ');
 
-/** Links to the messages of a message's group or tenant. */
+/** Links to the messages of a message's tenant, and to those of its group. */
 function labelOf({ group, tenant }, queue) {
-  const [kind, name] = group ? ['group', group] : ['tenant', tenant];
-  return name ? [`${kind} `, h('a', { href: `${pageOf(queue)}?${new URLSearchParams({ [kind]: name })}` }, name)] : [];
+  const link = (name, filter) => h('a', { href: `${pageOf(queue)}?${new URLSearchParams(filter)}` }, name);
+  return [
+    ...tenant ? ['tenant ', link(tenant, { tenant })] : [],
+    ...tenant && group ? [', '] : [],
+    ...group ? ['group ', link(group, { ...tenant && { tenant }, group })] : [],
+  ];
 }
 
 /** A table row for a message. The caller fills in the first cell. */

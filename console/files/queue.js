@@ -2,7 +2,7 @@ import { explainedQueue, linkTo, may, mayInSpools, mayReadPayloads, messages, pa
 import { button, count, facts, filterForm, h, heading, notice, plural, poll, problems, rows, say, secondsSince, set, span, stateNames, table } from './ui.js';
 import { chartsToggle, periodChoice, recalling, trafficCharts } from './charts.js';
 import { deliveries } from './forms.js';
-import { groupPanel } from './groups.js';
+import { groupPanel, ofOwner } from './groups.js';
 import { jobButtons, jobList } from './jobs.js';
 import { actOn, columns, messageRow, onlyLooks, permits, titleOf, verbs } from './message.js';
 import { reveal } from './payload.js';
@@ -21,8 +21,7 @@ const pick = ['', 'pick'];
 const pageSize = 50;
 
 export function queuePage({ signal, query, refused, trouble }, name) {
-  const [state, after, period, group, text] = ['state', 'after', 'period', 'group', 'text'].map(name => query.get(name) ?? '');
-  const tenant = group ? '' : query.get('tenant') ?? '';
+  const [state, after, period, tenant, group, text] = ['state', 'after', 'period', 'tenant', 'group', 'text'].map(name => query.get(name) ?? '');
   const [reason, reasonContains] = ['reason', 'reasonContains'].map(name => group || text ? '' : query.get(name) ?? '');
   const filter = { state, tenant, reason, reasonContains }, byReason = Boolean(reason || reasonContains), anyReason = { reason: '', reasonContains: '' };
   const address = change => `${pageOf(name)}?${new URLSearchParams(Object.entries({ ...filter, group, text, period, ...change }).filter(([, v]) => v))}`;
@@ -38,7 +37,8 @@ export function queuePage({ signal, query, refused, trouble }, name) {
   const tabs = ['', ...states].map((one, i) => h('a', { href: address({ state: one }), 'aria-current': one === state && 'true' }, `${stateNames[one] ?? 'All'} `, tabCounts[i]));
   const reasons = reasonSummary(name, filter, address, signal);
   const tenants = tenantPanel(name, tenant, tenant => address({ tenant }), signal);
-  const groups = groupPanel(name, group, group => address({ group, tenant: '', ...anyReason }), () => refresh());
+  const groups = groupPanel(name, { tenant, group }, group => address({ group, ...anyReason }), () => refresh());
+  const withoutTenant = h('p', { class: 'soft selected', hidden: true }, 'Only the group without a tenant is listed. Filter by a tenant to see its group of this name.');
   const listing = table('Messages', [pick, ...columns]);
   listing.element.hidden = true;
   const next = h('a', { class: 'button', hidden: true }, text ? 'Continue the search' : 'Next page');
@@ -63,7 +63,7 @@ export function queuePage({ signal, query, refused, trouble }, name) {
   const bulk = jobButtons(name, filter, may('send'), () => counts, () => Promise.all([refresh(), lookAtJobs()]));
   const tools = h('div', { class: 'row tools', hidden: true }, h('label', { class: 'check' }, all, 'Select all on this page'), chosenButtons,
     !group && !text && h('span', { class: 'row' }, bulk.buttons)); // A job cannot select a group or a text, so it would act on the whole queue.
-  const owner = group ? ` of group ${group}` : tenant && ` of tenant ${tenant}`;
+  const owner = ofOwner({ tenant, group });
   const none = h('p', { class: 'panel empty', hidden: true },
     byReason ? `No ${after ? 'further ' : ''}message has this reason.` : state || owner ? `No ${state && `${(stateNames[state] ?? state).toLowerCase()} `}messages${owner}.` : 'The queue is empty.');
 
@@ -117,6 +117,7 @@ export function queuePage({ signal, query, refused, trouble }, name) {
     const holdsDeadLetters = sample.items.some(({ movedFrom }) => movedFrom && movedFrom.queue !== name); // a redriven message keeps its origin
     await tenants.refresh(now, holdsDeadLetters);
     groups.refresh(now);
+    withoutTenant.hidden = !group || tenant !== '' || !now.tenants;
     set(settings, describe(queue.settings));
     sqs.hidden = !queue.sqs;
     say(sqs.lastChild, ...facts(sqsFacts(queue.sqs ?? {})));
@@ -152,7 +153,7 @@ export function queuePage({ signal, query, refused, trouble }, name) {
     h('p', { class: 'back' }, h('a', { href: linkTo('/queues') }, `← Queues in ${spool.get()}`)),
     heading(name, mayInSpools('admin') && resume, chartsToggle('Charts and settings'), actions), topicLinks(name, signal), wrong.element, causes.element, warnings, overview,
     !wide && about,
-    !group && tenants.element, groups.element,
+    tenants.element, groups.element, withoutTenant,
     h('div', { class: 'filters' }, h('nav', { class: 'tabs states', 'aria-label': 'Messages by state' }, tabs), mayReadPayloads() && searchForm),
     text && searched,
     jobs.element, !group && !text && reasons.element, byReason && h('p', { class: 'soft selected' }, `Only the messages ${describeReason(filter)} are listed.`),

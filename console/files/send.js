@@ -118,7 +118,7 @@ function makeForm(kind, refused) {
     field('Deliver at', { name: 'deliverAt', type: 'datetime-local', max: '9999-12-31T23:59' }, `Instead of a delay: a time in ${new Intl.DateTimeFormat().resolvedOptions().timeZone}, up to ten years ahead.`),
     field('Priority', { name: 'priority', type: 'number', min: 0, max: 9, placeholder: '0' }, 'From 0 to 9. Higher ones are delivered first.'),
     field('Group', { name: 'group', ...optionalLabel }, 'A group is delivered in order, one message at a time.'),
-    field('Tenant', { name: 'tenant', ...optionalLabel }, 'Tenants take turns, so that one’s backlog does not delay the others. A message cannot also have a group.'),
+    field('Tenant', { name: 'tenant', ...optionalLabel }, 'Tenants take turns, so that one’s backlog does not delay the others. Each has its own groups.'),
     attributesField('One name=value per line. Consumers receive them with the payload.'),
     payload, file,
     h('div', { class: 'row', role: 'status' }, button, another, copyButton('Copy as curl', () => curl(written()))));

@@ -338,12 +338,24 @@ func discardAndPurge(q *defaultQueue) {
 func cancelGroup(q *defaultQueue) {
 	q.add(2, client.Message{Group: "ann"})
 	q.add(1, client.Message{Group: "bob"})
+	q.add(1, client.Message{Group: "ann", Tenant: "acme"})
 	q.visit("?group=ann")
+	q.see("Only the group without a tenant is listed.")
 	q.press("Cancel waiting messages")
 	q.click("dialog button.main")
 	q.see("Cancelled 2 messages.")
 	q.press("Close")
-	q.keeps(q.ids[2])
+	q.keeps(q.ids[2], q.ids[3])
+
+	q.add(1, client.Message{Group: "ann"})
+	q.visit("?tenant=acme&group=ann")
+	q.see("tenant acme, group ann")
+	q.press("Cancel waiting messages")
+	q.see("Cancel 1 waiting message of group ann of tenant acme")
+	q.click("dialog button.main")
+	q.see("Cancelled 1 message.")
+	q.press("Close")
+	q.keeps(q.ids[2], q.ids[4])
 }
 
 // moveAndRedrive needs no dead-letter queue, because a failed message that is moved also remembers its origin.

@@ -65,7 +65,7 @@ func (l *ledger) checkTotals(r *report) {
 	}
 }
 
-// checkEnvelopes verifies that every delivery has the payload, attributes, group and trace
+// checkEnvelopes verifies that every delivery has the payload, attributes, tenant, group and trace
 // context that were sent.
 func (l *ledger) checkEnvelopes(r *report) {
 	for _, o := range l.h.Ops {

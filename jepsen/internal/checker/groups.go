@@ -40,19 +40,19 @@ func (l *ledger) checkPredecessors(r *report, g *grant, predecessors []*grant) {
 		if d.Lease == g.Lease {
 			break
 		}
-		if d.Group == g.Group {
+		if d.GroupID() == g.GroupID() {
 			ahead = append(ahead, d.ID)
 		}
 	}
 	if len(ahead) >= g.recv.PerGroup {
-		r.add("too-many", fmt.Sprintf("a receive with perGroup=%d returned more messages of the group %s", g.recv.PerGroup, g.Group), g.recv)
+		r.add("too-many", fmt.Sprintf("a receive with perGroup=%d returned more messages of the group %s", g.recv.PerGroup, g.GroupID()), g.recv)
 	}
 	for _, p := range slices.Backward(predecessors) {
 		if l.heldUntil(p) <= g.recv.End {
 			return
 		}
 		if !slices.Contains(ahead, p.ID) {
-			r.add("overtaken", fmt.Sprintf("%s was granted while its predecessor %s in the group %s was stored", g.ID, p.ID, g.Group), p.recv, p.settled, g.recv)
+			r.add("overtaken", fmt.Sprintf("%s was granted while its predecessor %s in the group %s was stored", g.ID, p.ID, g.GroupID()), p.recv, p.settled, g.recv)
 			return
 		}
 	}
@@ -67,12 +67,12 @@ func (l *ledger) checkPrefixes(r *report) {
 	}
 	previous := map[batchGroup]*history.Op{}
 	for _, o := range l.h.Ops {
-		if o.Kind != history.Send || o.Batch == 0 || o.Group == "" {
+		if o.Kind != history.Send || o.Batch == 0 || o.GroupID() == "" {
 			continue
 		}
 		r.Checked++
-		prev := previous[batchGroup{o.Batch, o.Group}]
-		previous[batchGroup{o.Batch, o.Group}] = o
+		prev := previous[batchGroup{o.Batch, o.GroupID()}]
+		previous[batchGroup{o.Batch, o.GroupID()}] = o
 		intact := prev == nil || prev.Outcome == history.OK
 		switch {
 		case intact && o.ErrorKind == "predecessor_failed":
@@ -96,9 +96,9 @@ func (l *ledger) checkPipeline(r *report) {
 	underFaults, timeouts := 0, 0
 	for _, o := range ops {
 		for _, d := range o.Deliveries {
-			seen[o.Queue+" "+d.Group]++
-			groups[d.Group] = true
-			if want := fmt.Sprintf("%s.%d", d.Group, seen[o.Queue+" "+d.Group]); strings.TrimRight(d.Payload, history.Forwarded) != want {
+			seen[o.Queue+" "+d.GroupID()]++
+			groups[d.GroupID()] = true
+			if want := fmt.Sprintf("%s.%d", d.GroupID(), seen[o.Queue+" "+d.GroupID()]); strings.TrimRight(d.Payload, history.Forwarded) != want {
 				r.add("out-of-order", fmt.Sprintf("%s delivered %q when %q was next", o.Queue, d.Payload, want), o)
 			}
 			if d.Retries > 0 {

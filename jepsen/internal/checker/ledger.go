@@ -107,7 +107,7 @@ func (l *ledger) addReceive(o *history.Op) {
 		g.at = g.expires - seconds(o.LeaseSeconds)
 		l.grants[d.Lease] = g
 		if l.stays[d.ID] == nil {
-			l.stays[d.ID] = &stay{id: d.ID, queue: o.Queue, group: d.Group}
+			l.stays[d.ID] = &stay{id: d.ID, queue: o.Queue, group: d.GroupID()}
 		}
 		l.stays[d.ID].grants = append(l.stays[d.ID].grants, g)
 	}

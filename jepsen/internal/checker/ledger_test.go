@@ -82,6 +82,17 @@ func (s *safeStory) pause(at int64, paused bool, status int) {
 	s.add(history.Op{Kind: history.QueueUpdate, Queue: "q", Status: status, Settings: &history.Settings{Paused: &paused}}, at, at+10)
 }
 
+// giveTenant gives every message a tenant.
+func (s *safeStory) giveTenant(name string) {
+	s.send1.Tenant = name
+	s.send2.Tenant = name
+	for _, o := range s.h.Ops {
+		for i := range o.Deliveries {
+			o.Deliveries[i].Tenant = name
+		}
+	}
+}
+
 // together changes the history so that one receive returns both messages of the group g, g.1 and g.2.
 // perGroup is that receive's limit on the messages from one group.
 func (s *safeStory) together(perGroup int) {
@@ -104,6 +115,7 @@ func TestAccountingRules(t *testing.T) {
 		}, "dead-letters/moved-twice", "accounting/removed-twice"),
 		safeCase("send is stored twice", func(s *safeStory) { s.send(30, 40, "1", "g.1", 201, "1-3") }, "accounting/appended-twice"),
 		safeCase("nack counts twice", func(s *safeStory) { s.totals.Stats.NackedTotal++ }, "accounting/wrong-count"),
+		safeCase("move drops the tenant", func(s *safeStory) { s.giveTenant("acme"); s.dead.Deliveries[0].Tenant = "" }, "envelopes/changed"),
 		safeCase("move drops the group", func(s *safeStory) { s.dead.Deliveries[0].Group = "" }, "envelopes/changed"),
 		safeCase("move drops the reason", func(s *safeStory) { s.dead.Deliveries[0].MovedFrom.Reason = "" }, "dead-letters/wrong-reason"),
 		safeCase("moved with retries left", func(s *safeStory) { s.fail.Kind, s.totals.Stats.NackedTotal = history.Nack, 2 }, "dead-letters/not-failed"),
@@ -149,6 +161,12 @@ func TestGroupRules(t *testing.T) {
 	pipeline := func(s *safeStory) { s.h.Header.Workload = workload.OrderedPipeline }
 	checkStories(t, []storyCase{
 		safeCase("overtaken during backoff", func(s *safeStory) { grantAt(s.next, 2_000) }, "groups/overtaken"),
+		safeCase("another tenant's group of the same name", func(s *safeStory) {
+			grantAt(s.next, 2_000)
+			s.send2.Tenant = "acme"
+			s.next.Deliveries[0].Tenant = "acme"
+		}),
+		safeCase("overtaken within a tenant", func(s *safeStory) { grantAt(s.next, 2_000); s.giveTenant("acme") }, "groups/overtaken"),
 		safeCase("granted together", func(s *safeStory) { s.together(2) }),
 		safeCase("beyond perGroup", func(s *safeStory) { s.together(1) }, "groups/too-many"),
 		safeCase("reversed in the response", func(s *safeStory) { s.together(2); slices.Reverse(s.second.Deliveries) }, "groups/overtaken"),

@@ -58,6 +58,7 @@ func deliveriesInBody(a response) ([]history.Delivery, error) {
 func deliveryInHeaders(a response) ([]history.Delivery, error) {
 	h, d := a.header, history.Delivery{Payload: string(a.body)}
 	d.Group, d.Traceparent = h.Get("Spooler-Group"), h.Get("traceparent")
+	d.Tenant = h.Get("Spooler-Tenant")
 	var errs [8]error
 	d.ID, errs[0] = required(h, "Spooler-Message-Id")
 	d.Lease, errs[1] = required(h, "Spooler-Lease")

@@ -31,6 +31,9 @@ func (r SendRequest) headers() map[string]string {
 	if r.DelaySeconds > 0 {
 		h["Spooler-Delay-Seconds"] = strconv.Itoa(r.DelaySeconds)
 	}
+	if r.Tenant != "" {
+		h["Spooler-Tenant"] = r.Tenant
+	}
 	if r.Group != "" {
 		h["Spooler-Group"] = r.Group
 	}

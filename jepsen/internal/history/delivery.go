@@ -7,14 +7,24 @@ import (
 
 // Envelope is what a message carries besides its payload.
 type Envelope struct {
+	Tenant      string            `json:"tenant,omitempty"`
 	Group       string            `json:"group,omitempty"`
 	Attributes  map[string]string `json:"attributes,omitempty"`
 	Traceparent string            `json:"traceparent,omitempty"`
 }
 
+// GroupID identifies the message's group, which belongs to its tenant. It is "" if there is no group. The
+// workloads' names have no slash.
+func (e Envelope) GroupID() string {
+	if e.Group == "" || e.Tenant == "" {
+		return e.Group
+	}
+	return e.Tenant + "/" + e.Group
+}
+
 // Equal reports whether two envelopes have the same content.
 func (e Envelope) Equal(other Envelope) bool {
-	return e.Group == other.Group && e.Traceparent == other.Traceparent && maps.Equal(e.Attributes, other.Attributes)
+	return e.Tenant == other.Tenant && e.Group == other.Group && e.Traceparent == other.Traceparent && maps.Equal(e.Attributes, other.Attributes)
 }
 
 // Delivery is one message in the response to a receive that has an idempotency key. Its JSON names are

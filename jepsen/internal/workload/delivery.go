@@ -31,6 +31,7 @@ const (
 // messages in every possible way (ack, nack and so on). Meanwhile an operator pauses queues, makes failed
 // messages visible again, and moves dead-lettered messages back to their original queues.
 type retries struct {
+	tenants []string
 	keys    receiveKeys
 	pausing sync.Mutex
 }
@@ -83,16 +84,19 @@ func (s resolver) pause(queue string, paused bool) {
 	})
 }
 
-// produce sends a batch of a few messages in up to two ordered groups. Some messages are invalid on
+// produce sends a batch of a few messages with up to two names of groups, and up to two tenants. Some messages are invalid on
 // purpose. To keep a group in order, the server must reject not only an invalid message but also the
 // batch's later messages of the same group.
 func (w *retries) produce(s resolver, queue string) {
-	group := func() string { return fmt.Sprint("g", s.Dice.IntN(deliveryGroups)) }
+	group := func() string { return fmt.Sprint("g", s.Dice.IntN(deliveryGroups/len(w.tenants))) }
 	main := group()
 	groups := []string{main, main, group(), ""}
+	mainTenant := dice.Pick(s.Dice, w.tenants)
+	tenants := []string{mainTenant, mainTenant, dice.Pick(s.Dice, w.tenants)}
 	list := make([]client.SendRequest, 1+s.Dice.IntN(4))
 	for i := range list {
 		list[i] = s.message(queue, dice.Pick(s.Dice, groups), fmt.Sprint(s.name("m"), ".", i))
+		list[i].Tenant = dice.Pick(s.Dice, tenants)
 		switch s.Dice.Weighted(85, 7, 8) {
 		case 1:
 			list[i].DelaySeconds = 1

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/spoolraft/spoolraft/jepsen/internal/client"
+	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
 const (
@@ -38,14 +39,14 @@ type orderedPipeline struct {
 
 // producer numbers the messages of one group.
 type producer struct {
-	group string
-	sent  int
+	history.Envelope // only the tenant and the group
+	sent             int
 }
 
-func newOrderedPipeline() *orderedPipeline {
+func newOrderedPipeline(tenants []string) *orderedPipeline {
 	w := &orderedPipeline{idle: make(chan *producer, pipelineGroups), done: make(chan struct{})}
 	for i := range pipelineGroups {
-		w.idle <- &producer{group: fmt.Sprint("g", i)}
+		w.idle <- &producer{Envelope: history.Envelope{Tenant: tenants[i%len(tenants)], Group: fmt.Sprint("g", i/len(tenants))}}
 	}
 	return w
 }
@@ -93,7 +94,9 @@ func (w *orderedPipeline) produce(s resolver) {
 			break
 		}
 		p.sent++
-		list = append(list, s.message(pipelineStages[0], p.group, fmt.Sprintf("%s.%d", p.group, p.sent)))
+		r := s.message(pipelineStages[0], p.Group, fmt.Sprintf("%s.%d", p.GroupID(), p.sent))
+		r.Tenant = p.Tenant
+		list = append(list, r)
 	}
 	if len(list) > 0 {
 		s.send(list...)

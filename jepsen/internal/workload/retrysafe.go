@@ -80,7 +80,7 @@ func (s resolver) ackAll(got *history.Op) {
 }
 
 // forward acks a received message and sends a new message to the queue, in one ack-and-send request. The
-// new message copies the group, attributes and trace context of the received one. Its payload is the
+// new message copies the tenant, group, attributes and trace context of the received one. Its payload is the
 // received payload with the suffix [history.Forwarded].
 func (s resolver) forward(got *history.Op, d history.Delivery, queue string, keyed bool) {
 	r := client.SendRequest{Queue: queue, Payload: d.Payload + history.Forwarded, Envelope: d.Envelope}

@@ -135,8 +135,8 @@ var about = []struct{ name, text string }{
 	{Revocation, "API keys that are created, used and revoked, and then tried at every node"},
 	{Expiries, "keyed sends to a spool that is far above its quota, until 150,000 messages expire at once (needs a minute to prepare)"},
 	{Calls, "sends without keys to a queue without a window, retried as named calls at other nodes"},
-	{Delivery, "ordered groups, backoff and dead letters with keyed receives and repeatable settlements, while queues are paused and jobs run"},
-	{OrderedPipeline, "100 ordered groups that pass through three queues by repeatable ack-and-send; no lease may time out"},
+	{Delivery, "ordered groups of several tenants, backoff and dead letters with keyed receives and repeatable settlements, while queues are paused and jobs run"},
+	{OrderedPipeline, "100 ordered groups of several tenants that pass through three queues by repeatable ack-and-send; no lease may time out"},
 	{SQSStandard, "a standard queue and its dead-letter queue through the SQS API, with an SDK's retries and with reused invocation ids"},
 	{SQSFIFO, "a FIFO queue through the SQS API, with groups, deduplication ids and receive attempt ids"},
 }
@@ -159,8 +159,12 @@ func Names() []string {
 	return names
 }
 
-// New returns a workload.
-func New(name string) (Workload, error) {
+// New returns a workload. Set hasOlderServers if some nodes may run an earlier release.
+func New(name string, hasOlderServers bool) (Workload, error) {
+	tenants := []string{"", "t1", "t2", "t3"} // They all use the same names for their groups.
+	if hasOlderServers {                      // Those may refuse a message with both a tenant and a group.
+		tenants = []string{""}
+	}
 	switch name {
 	case KeyedSend, Membership:
 		return newKeyedSend(), nil
@@ -185,9 +189,9 @@ func New(name string) (Workload, error) {
 	case SQSStandard, SQSFIFO:
 		return sqs{fifo: name == SQSFIFO}, nil
 	case Delivery:
-		return &retries{}, nil
+		return &retries{tenants: tenants}, nil
 	case OrderedPipeline:
-		return newOrderedPipeline(), nil
+		return newOrderedPipeline(tenants), nil
 	case Mixed:
 		return mixed{newKeyedSend(), newLifecycle(), newPipeline(), newWindow()}, nil
 	}

@@ -284,7 +284,11 @@ export class Admin<P extends object> {
    * discards by handle, so its retries cannot remove a later send. Another call is a new cancellation. A group belongs
    * to its tenant, so pass the `tenant` with which the messages were sent.
    */
-  async cancelGroup(queue: string, group: string, options: CallOptions & { tenant?: string } = {}): Promise<Cancellation> {
+  async cancelGroup(
+    queue: string,
+    group: string,
+    options: CallOptions & { tenant?: string } = {},
+  ): Promise<Cancellation> {
     checkOptions(options, "tenant", "signal");
     checkText("group", group); // Without the filter, the listing would have every message.
     const path = `${this.requests.queue(queue)}/messages`;

@@ -15,13 +15,13 @@ import (
 type Key struct {
 	ID         string    `json:"id"` // see [KeyID]
 	Name       string    `json:"name"`
-	Scopes     []string  `json:"scopes"` // any of send, receive, read, peek and admin
+	Scopes     []string  `json:"scopes"` // any of send, receive, read, peek, schedule and admin
 	Spools     []string  `json:"spools"` // the spools that the key may use; nil means all
 	CreatedAt  time.Time `json:"createdAt"`
 	LastUsedAt time.Time `json:"lastUsedAt"` // accurate to the hour; zero if the key was never used
 }
 
-// keyJSON is a [Key] as the API writes it, with the scope peek in a separate field.
+// keyJSON is a [Key] as the API writes it, with the scopes peek and schedule in a separate field.
 type keyJSON struct {
 	Key
 	ExtraScopes []string `json:"extraScopes"`

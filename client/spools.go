@@ -13,6 +13,7 @@ type SpoolSettings struct {
 	MaxDataBytes        *int64 `json:"maxDataBytes,omitempty"` // the total size of payloads
 	MaxDedupKeys        *int64 `json:"maxDedupKeys,omitempty"`
 	MaxQueues           *int64 `json:"maxQueues,omitempty"`
+	MaxSchedules        *int64 `json:"maxSchedules,omitempty"`
 	MaxRetentionSeconds *int   `json:"maxRetentionSeconds,omitempty"`
 	Suspended           *bool  `json:"suspended,omitempty"` // A suspended spool rejects every request for its queues.
 }
@@ -27,6 +28,7 @@ type Spool struct {
 	MaxDataBytes        int64      `json:"maxDataBytes"`
 	MaxDedupKeys        int64      `json:"maxDedupKeys"`
 	MaxQueues           int64      `json:"maxQueues"`
+	MaxSchedules        int64      `json:"maxSchedules,omitempty"`
 	MaxRetentionSeconds int        `json:"maxRetentionSeconds"`
 	Usage               SpoolUsage `json:"usage"`
 }
@@ -37,6 +39,7 @@ type SpoolUsage struct {
 	DataBytes int64 `json:"dataBytes"`
 	DedupKeys int64 `json:"dedupKeys"`
 	Queues    int64 `json:"queues"`
+	Schedules int64 `json:"schedules,omitempty"`
 }
 
 const spoolsPath = "/v1/spools"

@@ -7,8 +7,8 @@ import (
 )
 
 // Documents reads the stored configurations of one kind, such as API keys, from this node's own state,
-// which may be stale. It also returns a Go channel that is closed at the next change of a document or of
-// the membership.
+// which may be stale. It also returns a Go channel that is closed at the next change of the membership, or of a
+// document other than a schedule.
 func (n *Node) Documents(kind fsm.DocumentKind) ([]fsm.DocumentInfo, <-chan struct{}) {
 	changed := n.replica.DocumentsChanged()
 	a := n.replica.Read(fsm.Query{Kind: fsm.QueryDocuments, Document: kind, Limit: fsm.MaxDocuments})
@@ -56,4 +56,19 @@ func (n *Node) Upgraded() bool { return n.replica.Upgraded() }
 // AppliedIndex returns the log index of the state that [Node.Documents] reads.
 func (n *Node) AppliedIndex() uint64 {
 	return n.replica.Read(fsm.Query{Kind: fsm.QueryDocument, Document: fsm.ChannelDocument}).AppliedIndex
+}
+
+// Schedules serves a query for the documents of schedules from this node's own state, which may be stale.
+func (n *Node) Schedules(q fsm.Query) []fsm.DocumentInfo {
+	q.Document = fsm.ScheduleDocument
+	return n.replica.Read(q).Documents
+}
+
+// ScheduleCounts returns the number of schedules in each spool, according to this node's own state.
+func (n *Node) ScheduleCounts() map[string]int { return n.replica.ScheduleCounts() }
+
+// TakeScheduleChanges returns the changes of schedules that this node has committed as the leader since the last call.
+// It reports whether the schedules have changed in no other way. A node may have only one caller.
+func (n *Node) TakeScheduleChanges() (changes []fsm.ScheduleChange, complete bool) {
+	return n.replica.TakeScheduleChanges()
 }

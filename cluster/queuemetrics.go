@@ -74,10 +74,10 @@ type queueSample struct {
 // spoolSample is the sum over a spool's queues.
 type spoolSample struct {
 	fsm.SpoolRecord
-	stats                      fsm.Stats
-	queues, deadLetters, stuck uint64
-	waitingMs, blockedMs       int64   // the maximum of each over the spool's queues
-	blockedRatio               float64 // the maximum of blockedMs / retentionMs over the spool's queues
+	stats                                 fsm.Stats
+	queues, schedules, deadLetters, stuck uint64
+	waitingMs, blockedMs                  int64   // the maximum of each over the spool's queues
+	blockedRatio                          float64 // the maximum of blockedMs / retentionMs over the spool's queues
 }
 
 // series receives the metrics of one scrape.
@@ -155,8 +155,9 @@ func sampleQueues(image *fsm.Image, nowMs int64) []*queueSample {
 
 func sumBySpool(image *fsm.Image, queues []*queueSample) map[string]*spoolSample {
 	spools := make(map[string]*spoolSample)
+	schedules := image.ScheduleCounts()
 	for s := range image.Spools() {
-		spools[s.Name] = &spoolSample{SpoolRecord: s}
+		spools[s.Name] = &spoolSample{SpoolRecord: s, schedules: uint64(schedules[s.Name])}
 	}
 	for _, q := range queues {
 		s := spools[q.spool]
@@ -192,6 +193,7 @@ func (s *spoolSample) report(ch series) {
 		{"data_bytes", s.stats.DataBytes, s.Caps.MaxDataBytes},
 		{"dedup_keys", s.stats.DedupKeys, s.Caps.MaxDedupKeys},
 		{"queues", s.queues, s.Caps.MaxQueues},
+		{"schedules", s.schedules, s.Caps.MaxSchedules},
 	} {
 		if of.cap > 0 {
 			ch.gauge(descSpoolUsed, float64(of.used)/float64(of.cap), s.Name, of.name)

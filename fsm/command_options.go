@@ -44,6 +44,7 @@ const (
 	optByReason
 	optSlots
 	optKeepPlace
+	optMaxSchedules
 
 	allOptions = 1<<iota - 1
 )
@@ -92,6 +93,7 @@ var optionTable = [...]struct {
 	{option: optByReason, since: ReasonJobs},
 	{option: optSlots, since: FetchingAhead},
 	{option: optKeepPlace, since: FetchingAhead},
+	{option: optMaxSchedules, since: ManySchedules},
 }
 
 // needs returns the highest log version of the options, or 0 if there are none.
@@ -158,6 +160,10 @@ func (c *Command) options() optionSet {
 		return optRepeatable.when(c.Repeatable && c.Token.Sort == Lease) | optLate.when(c.Op == OpAck && c.Late)
 	case OpNack, OpFail:
 		return optRepeatable.when(c.Repeatable) | optReason.when(c.Reason != "") | optDelay.when(c.Op == OpNack && c.HasDelay)
+	case OpSetCaps, OpCreateSpool:
+		return optMaxSchedules.when(c.Caps.MaxSchedules > 0)
+	case OpUpdateSpool:
+		return optMaxSchedules.when(c.Caps.MaxSchedules > 0 || c.CapFields&FieldMaxSchedules != 0)
 	case OpSettleClaim:
 		return optSettledAs.when(c.SettledAs != Owner{})
 	case OpRecover:

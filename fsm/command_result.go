@@ -90,14 +90,15 @@ const (
 // Changed reports whether the command changed anything. It is false for a duplicate.
 func (c Code) Changed() bool { return c == CodeOK }
 
-// CapKind identifies a quota of a spool, for [CodeSpoolFull].
+// CapKind identifies a quota of a spool, for [CodeSpoolFull] and [CodeDocumentLimit].
 type CapKind uint8
 
-// The quotas that a send can exceed.
+// The quotas that a send or a new schedule can exceed.
 const (
 	CapMessages  CapKind = 1
 	CapDataBytes CapKind = 2
 	CapDedupKeys CapKind = 3
+	CapSchedules CapKind = 4
 )
 
 // Result is the machine's response to one command. Only the fields that apply to the command

@@ -6,7 +6,7 @@ import "github.com/spoolraft/spoolraft/fsm/internal/tree"
 // keeps all documents in memory.
 const (
 	MaxDocumentBytes = 64 << 10
-	MaxDocuments     = 1_000 // per kind
+	MaxDocuments     = 1_000 // per kind, except for schedules; see [MaxSchedules]
 )
 
 // DocumentKind says what a document configures.
@@ -23,10 +23,7 @@ const (
 
 func (k DocumentKind) known() bool { return k >= ChannelDocument && k <= ScheduleDocument }
 
-// inChannels reports whether documents of this kind have further state, and are stored in Machine.channels.
-func (k DocumentKind) inChannels() bool { return k == ChannelDocument || k == ScheduleDocument }
-
-// document is a piece of configuration that the machine stores but, apart from [keyWithout], does not
+// document is a piece of configuration that the machine stores but, apart from [keyWithout] and [scheduledMessage], does not
 // interpret. It is an immutable value.
 type document struct {
 	name        string
@@ -37,7 +34,7 @@ type document struct {
 }
 
 func newDocument(kind DocumentKind, name, text string, version uint64, changedAtMs int64) document {
-	if kind.inChannels() {
+	if kind == ScheduleDocument {
 		kind = ChannelDocument // Snapshots have one record for both kinds.
 	}
 	return document{
@@ -50,20 +47,21 @@ func newDocument(kind DocumentKind, name, text string, version uint64, changedAt
 // counts the changes to all documents. A version is therefore never repeated, even if a document is
 // deleted and its name is reused.
 func (m *Machine) putDocument(c *Command) Result {
+	if c.Kind == ScheduleDocument {
+		return m.putSchedule(c)
+	}
 	was, exists := m.document(c.Kind, c.Name)
 	switch {
-	case c.Kind.inChannels() && c.Kind != m.kindOfChannel(c.Name):
+	case c.Kind == ChannelDocument && m.reservesName(c.Name):
 		return Result{Code: CodeInvalidCommand}
-	case (c.Version != 0 || c.Kind == ScheduleDocument) && c.Version != was.version:
+	case c.Version != 0 && c.Version != was.version:
 		return Result{Code: CodeVersionConflict, Version: was.version}
-	case !exists && c.Kind == ScheduleDocument && m.rules >= WholeSpools && !m.hasSpoolOf(c.Name):
-		return Result{Code: CodeSpoolNotFound}
 	case !exists && m.documentCount(c.Kind) >= MaxDocuments:
 		return Result{Code: CodeDocumentLimit, Max: MaxDocuments}
 	}
 	m.revision++
 	d := newDocument(c.Kind, c.Name, c.Payload, m.revision, m.nowMs)
-	if !c.Kind.inChannels() {
+	if c.Kind != ChannelDocument {
 		m.setPlain(c.Kind, d)
 		return Result{Version: d.version}
 	}
@@ -72,11 +70,6 @@ func (m *Machine) putDocument(c *Command) Result {
 		ch = m.newChannel(c.Name)
 	}
 	ch.document = d
-	if c.Kind == ScheduleDocument {
-		x, _ := ch.marks.bySource.Get(mark{})
-		x.generation = d.version // This fences the ticks that were planned for an earlier version.
-		ch.marks.set(x)
-	}
 	m.doneChannel(ch)
 	return Result{Version: d.version}
 }
@@ -91,8 +84,13 @@ func (m *Machine) deleteDocument(c *Command) Result {
 	case c.Version != 0 && c.Version != was.version:
 		return Result{Code: CodeVersionConflict, Version: was.version}
 	}
+	if c.Kind == ScheduleDocument {
+		s, _ := m.schedules.byID.Get(c.Name)
+		m.deleteSchedule(s)
+		return Result{}
+	}
 	m.revision++
-	if c.Kind.inChannels() {
+	if c.Kind == ChannelDocument {
 		m.dropChannel(c.Name)
 		return Result{}
 	}
@@ -101,8 +99,8 @@ func (m *Machine) deleteDocument(c *Command) Result {
 	return Result{}
 }
 
-// plain returns the map that holds the documents of the given kind. The kind must not be one of those
-// that are stored with the channels.
+// plain returns the map that holds the documents of the given kind. The kind must be neither that of
+// channels nor that of schedules.
 func (m *Machine) plain(kind DocumentKind) tree.Map[string, document] {
 	switch kind {
 	case APIKeyDocument:
@@ -119,22 +117,22 @@ func (m *Machine) setPlain(kind DocumentKind, d document) {
 }
 
 func (m *Machine) document(kind DocumentKind, name string) (document, bool) {
-	if !kind.inChannels() {
-		return m.plain(kind).Get(name)
-	}
-	ch, ok := m.channels.Get(name)
-	if !ok || kind != m.kindOfChannel(name) {
+	switch kind {
+	case ScheduleDocument:
+		s, ok := m.schedules.byID.Get(name)
+		return s.document, ok
+	case ChannelDocument:
+		if ch, ok := m.channels.Get(name); ok {
+			return ch.document, true
+		}
 		return document{}, false
 	}
-	return ch.document, true
+	return m.plain(kind).Get(name)
 }
 
 func (m *Machine) documentCount(kind DocumentKind) int {
-	switch kind {
-	case ScheduleDocument:
-		return len(m.scheduleIDs(schedulePrefix))
-	case ChannelDocument:
-		return m.channels.Len() - m.documentCount(ScheduleDocument)
+	if kind == ChannelDocument {
+		return m.channels.Len()
 	}
 	return m.plain(kind).Len()
 }
@@ -155,8 +153,8 @@ func (m *Machine) readDocuments(q *Query, a *Answer) {
 		}
 		a.Documents = []DocumentInfo{d.info()}
 		if q.Document == ScheduleDocument {
-			ch, _ := m.channels.Get(q.Name)
-			a.Documents[0].LastTick = ch.lastTick()
+			s, _ := m.schedules.byID.Get(q.Name)
+			a.Documents[0] = s.info()
 		}
 		return
 	}
@@ -175,22 +173,18 @@ func (m *Machine) readDocuments(q *Query, a *Answer) {
 		}
 		return !a.More
 	}
-	if !q.Document.inChannels() {
-		m.plain(q.Document).Ascend(q.After, func(_ string, d document) bool { return take(d.info()) })
-		return
-	}
-	m.channels.Ascend(q.After, func(name string, ch *channel) bool {
-		if m.kindOfChannel(name) != q.Document {
-			return true
-		}
-		info := ch.document.info()
-		if q.Document == ScheduleDocument {
-			info.LastTick = ch.lastTick()
-		} else {
+	switch q.Document {
+	case ScheduleDocument:
+		m.schedules.ascend(q.After, q.Tenant, func(s storedSchedule) bool { return take(s.info()) })
+	case ChannelDocument:
+		m.channels.Ascend(q.After, func(_ string, ch *channel) bool {
+			info := ch.document.info()
 			info.Claims = ch.claims.stats()
-		}
-		return take(info)
-	})
+			return take(info)
+		})
+	default:
+		m.plain(q.Document).Ascend(q.After, func(_ string, d document) bool { return take(d.info()) })
+	}
 }
 
 func (d document) info() DocumentInfo {

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// This file is the only place where the machine reads the text of a document. An API key is stored as compact
+// This file is the only place where the text of a document affects the state. An API key is stored as compact
 // JSON, in which a quote inside a string is escaped. The patterns below can therefore match only the members.
 
 // removeFromKeys takes a spool out of every API key that lists it, so that those keys give no access to a

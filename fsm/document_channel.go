@@ -44,8 +44,11 @@ func (m *Machine) newChannel(name string) *channel {
 }
 
 func (ch *channel) digest() uint64 {
-	t := &ch.claims.totals
-	return uint64(ch.document.identity.word(t.Claimed).word(t.Settled).word(t.Released).word(t.Lapsed).word(ch.claims.content + ch.marks.content))
+	return channelDigest(ch.document, ch.claims.totals, ch.claims.content+ch.marks.content)
+}
+
+func channelDigest(d document, t ClaimTotals, content uint64) uint64 {
+	return uint64(d.identity.word(t.Claimed).word(t.Settled).word(t.Released).word(t.Lapsed).word(content))
 }
 
 // findChannel returns the named channel. The caller may change it, because findChannel first copies a

@@ -77,17 +77,16 @@ func (s *marks) forgetOldest() {
 // Kafka partition. The command must come from the source's current reader, and the position that it
 // expects (c.After) must be the stored one. If ok is false, r is the command's result. For a source record
 // that was already handled, that result is a success.
-func (s *marks) check(c *Command) (x mark, r Result, ok bool) {
-	x, _ = s.bySource.Get(mark{source: c.Source})
+func (x mark) check(c *Command) (r Result, ok bool) {
 	switch {
-	case x.generation != c.Generation:
-		return x, Result{Code: CodeClaimLost}, false
+	case x.source != c.Source, x.generation != c.Generation:
+		return Result{Code: CodeClaimLost}, false
 	case c.Op == OpMarkAndSend && c.Offset < x.next:
-		return x, Result{}, false
+		return Result{}, false
 	case c.After != x.next:
-		return x, Result{Code: CodeVersionConflict}, false
+		return Result{Code: CodeVersionConflict}, false
 	}
-	return x, Result{}, true
+	return Result{}, true
 }
 
 // moveMark changes a channel's stored read position in a source, such as a Kafka partition. If
@@ -103,7 +102,8 @@ func (m *Machine) moveMark(c *Command) Result {
 		m.doneChannel(ch)
 		return Result{Version: x.generation, Max: x.next}
 	}
-	x, r, ok := ch.marks.check(c)
+	x, _ := ch.marks.bySource.Get(mark{source: c.Source})
+	r, ok := x.check(c)
 	if ok {
 		x.next = c.Offset
 		ch.marks.set(x)
@@ -117,16 +117,17 @@ func (m *Machine) moveMark(c *Command) Result {
 // channel's stored read position (the mark). If the key was already processed, markAndSend only advances
 // that position.
 func (m *Machine) markAndSend(sp *spool, c *Command) Result {
+	if s, ok := m.schedules.byID.Get(c.Name); ok {
+		return m.sendTick(sp, s, c)
+	}
 	ch, ok := m.findChannel(c.Name)
 	if !ok {
 		return Result{Code: CodeDocumentNotFound}
 	}
-	x, r, ok := ch.marks.check(c)
+	x, _ := ch.marks.bySource.Get(mark{source: c.Source})
+	r, ok := x.check(c)
 	if !ok {
 		return r
-	}
-	if m.kindOfChannel(c.Name) == ScheduleDocument && c.Offset > uint64(m.nowMs/1000) {
-		return Result{Code: CodeVersionConflict} // The tick is not due by log time.
 	}
 	if r = m.sendOnce(sp, ch, c); r.Code == CodeOK || r.Code == CodeDuplicate {
 		x.next = c.Offset + 1

@@ -2,14 +2,16 @@ package fsm
 
 import (
 	"encoding/hex"
-	"slices"
 	"strings"
 )
 
-// A schedule is stored as a channel with a reserved name and a single mark. The mark's source is zero, its
-// generation is the document's version, and its offsets are Unix times in seconds.
+// In snapshots and in the state's hash, a schedule is a channel with a reserved name and a single mark. The mark's
+// source is zero, its generation is the document's version, and its offsets are Unix times in seconds.
 
 const (
+	// MaxSchedules limits the schedules of a cluster. Before log version [ManySchedules], the limit is [MaxDocuments].
+	MaxSchedules = 100_000
+
 	// MaxScheduleNameBytes limits a schedule's name, so that its [ScheduleID] is a valid name.
 	MaxScheduleNameBytes = 80
 
@@ -26,38 +28,117 @@ func ScheduleID(spool, name string) string {
 	return schedulePrefix + hex.EncodeToString(f[:]) + ":" + name
 }
 
-// kindOfChannel returns the kind of the document that m.channels holds, or would hold, under a name. The
-// prefix alone does not decide, because a channel that was stored before schedules existed may have it.
-func (m *Machine) kindOfChannel(name string) DocumentKind {
+// spoolPartOf returns the beginning of a schedule's id, which is the same for all schedules of its spool.
+func spoolPartOf(id string) string { return id[:len(schedulePrefix)+2*len(Fingerprint{})+len(":")] }
+
+// reservesName reports whether a name has the form of a [ScheduleID]. The prefix alone does not decide, because a
+// channel that was stored before schedules existed may have it.
+func (m *Machine) reservesName(name string) bool {
 	rest, prefixed := strings.CutPrefix(name, schedulePrefix)
 	spool, _, named := strings.Cut(rest, ":")
-	if m.rules >= Schedules && prefixed && named && len(spool) == 2*len(Fingerprint{}) && strings.Trim(spool, "0123456789abcdef") == "" {
-		return ScheduleDocument
-	}
-	return ChannelDocument
+	return m.rules >= Schedules && prefixed && named && len(spool) == 2*len(Fingerprint{}) && strings.Trim(spool, "0123456789abcdef") == ""
 }
 
-// scheduleIDs returns the ids of the schedules that begin with prefix.
-func (m *Machine) scheduleIDs(prefix string) (ids []string) {
-	m.channels.Ascend(prefix, func(id string, _ *channel) bool {
-		ok := strings.HasPrefix(id, prefix)
-		if ok && m.kindOfChannel(id) == ScheduleDocument {
-			ids = append(ids, id)
+// spoolOfSchedule returns the spool of a schedule, or nil.
+func (m *Machine) spoolOfSchedule(id string) (found *spool) {
+	m.spools.Scan(func(_ string, sp *spool) bool {
+		if sp.scheduleIDPrefix == spoolPartOf(id) {
+			found = sp
 		}
-		return ok
+		return found == nil
 	})
-	return ids
+	return found
 }
 
-// hasSpoolOf reports whether the spool of a schedule exists.
-func (m *Machine) hasSpoolOf(scheduleID string) bool {
-	return slices.ContainsFunc(m.spools.Values(), func(sp *spool) bool { return strings.HasPrefix(scheduleID, ScheduleID(sp.name, "")) })
+func (m *Machine) maxSchedules() int {
+	if m.rules >= ManySchedules {
+		return MaxSchedules
+	}
+	return MaxDocuments
 }
 
-// lastTick returns the tick of a schedule's last stored message, or 0.
-func (ch *channel) lastTick() int64 {
-	x, _ := ch.marks.bySource.Get(mark{})
-	return max(0, int64(x.next)-1)
+// ScheduleChange describes the creation, change or deletion of a schedule. A stored tick is no change.
+type ScheduleChange struct {
+	ID      string
+	AtMs    int64
+	Was, Is DocumentInfo // zero where the schedule does not exist
+}
+
+// ScheduleChanges returns the changes that the last batch has made.
+func (m *Machine) ScheduleChanges() []ScheduleChange { return m.scheduleChanges }
+
+// ScheduleCounts returns the number of schedules in each spool.
+func (m *Machine) ScheduleCounts() map[string]int {
+	counts := make(map[string]int, m.spools.Len())
+	for _, sp := range m.spools.Values() {
+		counts[sp.name] = int(m.schedules.countIn(sp))
+	}
+	return counts
+}
+
+// ScheduleCounts is like [Machine.ScheduleCounts].
+func (i *Image) ScheduleCounts() map[string]int { return i.m.ScheduleCounts() }
+
+// putSchedule creates or replaces a schedule. The new version fences the ticks that were planned for an earlier one.
+func (m *Machine) putSchedule(c *Command) Result {
+	_, isChannel := m.channels.Get(c.Name)
+	if isChannel || !m.reservesName(c.Name) {
+		return Result{Code: CodeInvalidCommand}
+	}
+	was, exists := m.schedules.byID.Get(c.Name)
+	if c.Version != was.version {
+		return Result{Code: CodeVersionConflict, Version: was.version}
+	}
+	if !exists {
+		if r := m.admitSchedule(c.Name); r.Code != CodeOK {
+			return r
+		}
+	}
+	m.revision++
+	s := newStoredSchedule(newDocument(ScheduleDocument, c.Name, c.Payload, m.revision, m.nowMs), was.next)
+	m.schedules.set(s)
+	m.scheduleChanges = append(m.scheduleChanges, ScheduleChange{ID: c.Name, AtMs: m.nowMs, Was: was.info(), Is: s.info()})
+	return Result{Version: s.version}
+}
+
+// admitSchedule returns the result with which a new schedule is rejected, or a zero result.
+func (m *Machine) admitSchedule(id string) Result {
+	switch sp := m.spoolOfSchedule(id); {
+	case sp == nil && m.rules >= WholeSpools:
+		return Result{Code: CodeSpoolNotFound}
+	case sp != nil && !within(sp.caps.MaxSchedules, m.schedules.countIn(sp)+1):
+		return Result{Code: CodeDocumentLimit, Cap: CapSchedules, Max: sp.caps.MaxSchedules}
+	case m.schedules.byID.Len() >= m.maxSchedules():
+		return Result{Code: CodeDocumentLimit, Max: uint64(m.maxSchedules())}
+	}
+	return Result{}
+}
+
+func (m *Machine) deleteSchedule(s storedSchedule) {
+	m.revision++
+	m.schedules.remove(s)
+	m.scheduleChanges = append(m.scheduleChanges, ScheduleChange{ID: s.name, AtMs: m.nowMs, Was: s.info()})
+}
+
+// sendTick stores the message of a tick, and makes that tick the schedule's position.
+func (m *Machine) sendTick(sp *spool, s storedSchedule, c *Command) Result {
+	if r, ok := s.mark().check(c); !ok {
+		return r
+	}
+	if isDue := c.Offset <= uint64(m.nowMs/1000); !isDue {
+		return Result{Code: CodeVersionConflict}
+	}
+	q, r := m.accept(sp, c, freed{})
+	if r.Code != CodeOK {
+		return r
+	}
+	r = m.enqueue(q, c)
+	m.done(sp, q)
+	if r.Code == CodeOK || r.Code == CodeDuplicate {
+		s.next = c.Offset + 1
+		m.schedules.set(s)
+	}
+	return r
 }
 
 // Rejection returns the result with which the machine would reject the message of c, or a zero result if

@@ -11,6 +11,7 @@ const (
 	reasonBytes     = 64
 	movedBytes      = 240
 	callBytes       = 200
+	scheduleBytes   = 700 // with what the leader keeps to run it, but without its document
 )
 
 // Footprint estimates how many bytes of memory the command adds to the state if it succeeds completely.
@@ -31,6 +32,8 @@ func (c *Command) Footprint() int {
 		size = c.Len()*messageBytes + c.DataBytes()
 	case c.Op == OpAckMany:
 		size = c.Len() * receiptBytes
+	case c.Op == OpPutDocument && c.Kind == ScheduleDocument:
+		size = scheduleBytes + c.DataBytes()
 	case c.Adds(), c.Op == OpAckAndSend:
 		size = messageBytes + c.DataBytes()
 		if c.Envelope.Group() != "" {

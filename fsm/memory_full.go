@@ -131,6 +131,9 @@ func (m *Machine) Grows(nowMs int64, c *Command) bool {
 		}
 		there = ch.claims.has(c, nowMs)
 	case OpMarkAndSend:
+		if s, ok := m.schedules.byID.Get(c.Name); ok {
+			return s.version == c.Generation && c.Offset >= s.next
+		}
 		ch, ok := m.channels.Get(c.Name)
 		if !ok {
 			return false
@@ -145,7 +148,9 @@ func (m *Machine) Grows(nowMs int64, c *Command) bool {
 	case OpCreateSpool:
 		_, there = m.spools.Get(c.Spool)
 	case OpPutDocument:
-		_, there = m.document(c.Kind, c.Name)
+		was, exists := m.document(c.Kind, c.Name)
+		enlargesSchedule := c.Kind == ScheduleDocument && scheduledMessageOf(c.Payload).size() > scheduledMessageOf(was.text).size()
+		there = exists && !enlargesSchedule
 	}
 	return !there
 }

@@ -155,7 +155,7 @@ const (
 
 	// Queries on documents take no Spool. A document is a stored configuration, such as that of a channel.
 	QueryDocument  QueryKind = 6 // Document, Name -> Revision, Documents[0] without Claims
-	QueryDocuments QueryKind = 7 // Document, Limit, After -> Revision, Documents, More
+	QueryDocuments QueryKind = 7 // Document, Tenant (only for schedules), Limit, After -> Revision, Documents, More
 
 	// Queries on spools work even while the spool is suspended.
 	QuerySpool  QueryKind = 8 // -> Spools[0]
@@ -212,7 +212,7 @@ type Query struct {
 	Message MessageID   `json:",omitzero"`
 	Key     Fingerprint `json:",omitzero"`
 	Topic   string      `json:",omitempty"`
-	Tenant  string      `json:",omitempty"` // only this tenant's messages; "": all
+	Tenant  string      `json:",omitempty"` // only this tenant's messages or schedules; "": all
 
 	// Largest makes QueryTenants list the tenants with the most waiting messages first. After is then ignored.
 	Largest bool `json:",omitempty"`
@@ -255,6 +255,9 @@ func (q *Query) Needs() Version {
 	}
 	if q.Kind == QueryReasons {
 		return ReasonJobs
+	}
+	if q.Kind == QueryDocuments && q.Tenant != "" {
+		return ManySchedules
 	}
 	return 0
 }

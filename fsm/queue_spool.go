@@ -21,8 +21,9 @@ const (
 	FieldMaxQueues
 	FieldMaxRetention
 	FieldSuspended
+	FieldMaxSchedules
 
-	allCapFields = FieldMaxMessages | FieldMaxDataBytes | FieldMaxDedupKeys | FieldMaxQueues | FieldMaxRetention | FieldSuspended
+	allCapFields = FieldMaxMessages | FieldMaxDataBytes | FieldMaxDedupKeys | FieldMaxQueues | FieldMaxRetention | FieldSuspended | FieldMaxSchedules
 )
 
 // SpoolInfo describes a spool and its usage of its quotas.
@@ -32,6 +33,8 @@ type SpoolInfo struct {
 	Suspended bool
 
 	Queues, Messages, DataBytes, DedupKeys uint64
+
+	Schedules uint64 `json:",omitempty"` // set from log version [ManySchedules] on
 }
 
 // managesSpool reports whether the command changes a spool itself. Such commands are accepted while the
@@ -89,8 +92,8 @@ func (m *Machine) deleteSpool(sp *spool) Result {
 	if sp.queues.Len() > 0 || sp.topics.Len() > 0 {
 		return Result{Code: CodeSpoolNotEmpty}
 	}
-	for _, id := range m.scheduleIDs(ScheduleID(sp.name, "")) { // They must not send to a later spool of this name.
-		m.deleteDocument(&Command{Kind: ScheduleDocument, Name: id})
+	for _, s := range m.schedules.of(sp) { // They must not send to a later spool of this name.
+		m.deleteSchedule(s)
 	}
 	if m.rules >= WholeSpools {
 		m.removeFromKeys(sp.name)
@@ -130,6 +133,9 @@ func (c *Command) changeOf(caps Caps) Caps {
 	if c.CapFields&FieldMaxQueues != 0 {
 		caps.MaxQueues = c.Caps.MaxQueues
 	}
+	if c.CapFields&FieldMaxSchedules != 0 {
+		caps.MaxSchedules = c.Caps.MaxSchedules
+	}
 	if c.CapFields&FieldMaxRetention != 0 {
 		caps.MaxRetentionSeconds = c.Caps.MaxRetentionSeconds
 	}
@@ -152,14 +158,18 @@ func (m *Machine) spoolInfo(sp *spool) *SpoolInfo {
 	} else {
 		m.sweepSpool(sp, nil)
 	}
-	return sp.info()
+	return m.describeSpool(sp)
 }
 
-func (sp *spool) info() *SpoolInfo {
-	return &SpoolInfo{
+func (m *Machine) describeSpool(sp *spool) *SpoolInfo {
+	info := &SpoolInfo{
 		Name: sp.name, Caps: sp.caps, Suspended: sp.suspended,
 		Queues: uint64(sp.queues.Len()), Messages: sp.messages, DataBytes: sp.dataBytes, DedupKeys: sp.keys,
 	}
+	if m.rules >= ManySchedules {
+		info.Schedules = m.schedules.countIn(sp)
+	}
+	return info
 }
 
 func (m *Machine) readSpool(q *Query, a *Answer) {
@@ -168,7 +178,7 @@ func (m *Machine) readSpool(q *Query, a *Answer) {
 		a.Code = CodeSpoolNotFound
 		return
 	}
-	a.Spools = []SpoolInfo{*sp.info()}
+	a.Spools = []SpoolInfo{*m.describeSpool(sp)}
 	if m.rules >= WholeSpools {
 		a.Rules = m.rules
 	}
@@ -190,7 +200,7 @@ func (m *Machine) readSpools(q *Query, a *Answer) {
 		if a.More = len(a.Spools) == q.Limit; a.More {
 			return false
 		}
-		a.Spools = append(a.Spools, *sp.info())
+		a.Spools = append(a.Spools, *m.describeSpool(sp))
 		return true
 	})
 }
@@ -204,6 +214,8 @@ type spool struct {
 	queues    tree.Map[string, uint64] // queue numbers by name
 	topics    tree.Map[string, uint64] // topic numbers by name
 
+	scheduleIDPrefix string // see [ScheduleID]
+
 	usage
 }
 
@@ -211,7 +223,10 @@ type spool struct {
 type usage struct{ messages, dataBytes, keys uint64 }
 
 func newSpool(epoch uint64, name string) *spool {
-	return &spool{epoch: epoch, name: name, queues: tree.NewMap[string, uint64](), topics: tree.NewMap[string, uint64]()}
+	return &spool{
+		epoch: epoch, name: name, queues: tree.NewMap[string, uint64](), topics: tree.NewMap[string, uint64](),
+		scheduleIDPrefix: ScheduleID(name, ""),
+	}
 }
 
 // SpoolState returns CodeOK, CodeSpoolNotFound or CodeSpoolSuspended.
@@ -253,6 +268,7 @@ type Caps struct {
 	MaxDedupKeys        uint64
 	MaxQueues           uint64
 	MaxRetentionSeconds uint32
+	MaxSchedules        uint64 `json:",omitempty"` // needs log version [ManySchedules]
 }
 
 // DefaultSpool is the spool (a namespace of queues and topics) that always exists.

@@ -7,14 +7,19 @@ import (
 
 var errNoChannel = errors.New("a claim or source position comes before the first channel")
 
-// AddChannel adds a channel. Channels must be added in ascending order of name.
+// AddChannel adds a channel, or a schedule in the form of one. They must be added in ascending order of name.
 func (b *Builder) AddChannel(r ChannelRecord) error {
 	if err := b.endQueue(); err != nil {
 		return err
 	}
 	b.endChannel()
-	last, _, _ := b.m.channels.Max()
-	if err := b.checkDocument(r.DocumentRecord, last, b.m.documentCount(b.m.kindOfChannel(r.Name))); err != nil {
+	lastChannel, _, _ := b.m.channels.Max()
+	lastSchedule, _, _ := b.m.schedules.byID.Max()
+	full := b.m.channels.Len() >= MaxDocuments
+	if b.m.reservesName(r.Name) {
+		full = b.m.schedules.byID.Len() >= b.m.maxSchedules()
+	}
+	if err := b.checkDocument(r.DocumentRecord, max(lastChannel, lastSchedule), full); err != nil {
 		return fmt.Errorf("channel %w", err)
 	}
 	ch := b.m.newChannel(r.Name)
@@ -72,16 +77,16 @@ func (b *Builder) addPlain(kind DocumentKind, r DocumentRecord) error {
 	b.endChannel()
 	all := b.m.plain(kind)
 	last, _, _ := all.Max()
-	if err := b.checkDocument(r, last, all.Len()); err != nil {
+	if err := b.checkDocument(r, last, all.Len() >= MaxDocuments); err != nil {
 		return fmt.Errorf("document of kind %d %w", kind, err)
 	}
 	b.m.setPlain(kind, newDocument(kind, r.Name, r.Document, r.Version, r.ChangedAtMs))
 	return nil
 }
 
-func (b *Builder) checkDocument(r DocumentRecord, last string, have int) error {
+func (b *Builder) checkDocument(r DocumentRecord, last string, full bool) error {
 	switch {
-	case !ValidName(r.Name), r.Name <= last, have >= MaxDocuments:
+	case !ValidName(r.Name), r.Name <= last, full:
 		return fmt.Errorf("%q has an invalid name or is out of order", r.Name)
 	case r.Version == 0, r.Version > b.m.revision, r.ChangedAtMs > b.m.nowMs, len(r.Document) > MaxDocumentBytes:
 		return fmt.Errorf("%q has an impossible version or size", r.Name)
@@ -89,9 +94,20 @@ func (b *Builder) checkDocument(r DocumentRecord, last string, have int) error {
 	return nil
 }
 
+// endChannel finishes the channel that was added last, which may turn out to be a schedule.
 func (b *Builder) endChannel() {
-	if b.channel != nil {
-		b.m.doneChannel(b.channel)
-		b.channel = nil
+	ch := b.channel
+	if ch == nil {
+		return
 	}
+	b.channel = nil
+	if b.m.reservesName(ch.document.name) {
+		x, _ := ch.marks.bySource.Get(mark{})
+		if s := newStoredSchedule(ch.document, x.next); s.digest() == ch.digest() {
+			b.m.channels.Delete(s.name)
+			b.m.schedules.set(s)
+			return
+		}
+	}
+	b.m.doneChannel(ch)
 }

@@ -25,6 +25,7 @@ func (m *Machine) Image() *Image {
 	c.spools, c.queues, c.due, c.working = m.spools.Copy(), m.queues.Copy(), m.due.Copy(), m.working.Copy()
 	c.channels, c.connectors, c.apiKeys, c.channelsDue = m.channels.Copy(), m.connectors.Copy(), m.apiKeys.Copy(), m.channelsDue.Copy()
 	c.keyStores = m.keyStores.Copy()
+	c.schedules = m.schedules.copy()
 	c.receipts = m.receipts.image()
 	c.calls = m.calls.image()
 	c.shared = new(m.shared.fork(imageEpoch))
@@ -248,10 +249,25 @@ func (i *Image) Receipts() iter.Seq[ReceiptRecord] {
 	}
 }
 
-// Channels yields the channels, ordered by name.
+// Channels yields the channels, and the schedules in the form of channels, ordered by name.
 func (i *Image) Channels() iter.Seq[SavedChannel] {
 	return func(yield func(SavedChannel) bool) {
-		i.m.channels.Scan(func(_ string, ch *channel) bool { return yield(SavedChannel{ch}) })
+		channels := i.m.channels.Values()
+		for _, s := range i.m.schedules.byID.Scan {
+			for ; len(channels) > 0 && channels[0].document.name < s.name; channels = channels[1:] {
+				if !yield(SavedChannel{channels[0]}) {
+					return
+				}
+			}
+			if !yield(SavedChannel{s.channel()}) {
+				return
+			}
+		}
+		for _, ch := range channels {
+			if !yield(SavedChannel{ch}) {
+				return
+			}
+		}
 	}
 }
 

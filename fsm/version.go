@@ -213,6 +213,10 @@ const (
 	// window is shorter than [AttemptWindowSeconds].
 	WindowlessAttempts Version = 34
 
+	// ManySchedules raises the limit of schedules to [MaxSchedules]. It adds [Caps.MaxSchedules], [SpoolInfo.Schedules], the
+	// listing of a tenant's schedules, their start and end, and the scope of API keys that manages them.
+	ManySchedules Version = 34
+
 	// ReasonJobs adds [Job.ByReason], [Job.Leased] and [Job.Blocker].
 	ReasonJobs Version = 34
 

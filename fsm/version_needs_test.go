@@ -86,6 +86,7 @@ func everyCargo() []cargo {
 		{"IncludeLater", 31, jobs, func(c *fsm.Command) { c.IncludeLater = true }},
 		{"Slots", 34, []fsm.Op{fsm.OpReceiveMany}, func(c *fsm.Command) { c.Slots = 1 }},
 		{"KeepPlace", 34, []fsm.Op{fsm.OpRelease}, func(c *fsm.Command) { c.KeepPlace = true }},
+		{"Caps", 34, []fsm.Op{fsm.OpSetCaps, fsm.OpCreateSpool, fsm.OpUpdateSpool}, func(c *fsm.Command) { c.Caps.MaxSchedules = 1 }},
 		{"ByReason", 34, jobs, func(c *fsm.Command) { c.ByReason.Text = "why" }},
 		{"Permit", 31, slices.Concat(sends, receives, settlements, jobs), func(c *fsm.Command) { c.Permit = fsm.PermitOf(fsm.APIKeyDocument, "k", 1) }},
 		{"ToOrigin", 27, jobs, func(c *fsm.Command) { c.ToOrigin = true }},

@@ -85,6 +85,9 @@ func appendOptions(dst []byte, c *Command, set optionSet) []byte {
 	if set&optSlots != 0 {
 		dst = binary.AppendUvarint(dst, uint64(c.Slots))
 	}
+	if set&optMaxSchedules != 0 {
+		dst = binary.AppendUvarint(dst, c.Caps.MaxSchedules)
+	}
 	return dst
 }
 
@@ -183,6 +186,9 @@ func (d *decoder) options(c *Command) {
 	if set&optSlots != 0 {
 		c.Slots = d.Uint32()
 	}
+	if set&optMaxSchedules != 0 {
+		c.Caps.MaxSchedules = d.Uvarint()
+	}
 	d.expect(set != 0 && set == c.options())
 }
 
@@ -221,7 +227,7 @@ func (d *decoder) orderedSends() *OrderedSends {
 // introduced. The encoding of results has no flag bit left for these fields. An extended result is
 // therefore marked by an encoded id of zero, and its real id and the new fields follow at the end.
 func (r *Result) extended() bool {
-	if r.Ungrouped || r.hasIdentity() || r.hasPriorities() {
+	if r.Ungrouped || r.hasIdentity() || r.hasPriorities() || r.hasSchedules() {
 		return true
 	}
 	if r.AtMs != 0 || r.Backoff || r.Stored || r.Collision || len(r.Sent) > 0 || r.Envelope.Len() > 0 || r.Reason != "" || r.Origin != nil || r.Holder != (Owner{}) {
@@ -277,6 +283,10 @@ func appendExtension(dst []byte, r *Result) []byte {
 			dst = append(dst, r.Deliveries[i].Priority)
 		}
 	}
+	if r.hasSchedules() {
+		dst[end] |= endsWithSchedules
+		dst = binary.AppendUvarint(binary.AppendUvarint(dst, r.Spool.Caps.MaxSchedules), r.Spool.Schedules)
+	}
 	return dst
 }
 
@@ -289,7 +299,12 @@ const (
 	endsWithIdentity   = 8
 	endsUngrouped      = 16
 	endsWithPriorities = 32
+	endsWithSchedules  = 64
 )
+
+func (r *Result) hasSchedules() bool {
+	return r.Spool != nil && (r.Spool.Caps.MaxSchedules > 0 || r.Spool.Schedules > 0)
+}
 
 func (r *Result) hasPriorities() bool {
 	for i := range r.Deliveries {
@@ -317,7 +332,7 @@ func (d *decoder) extension(r *Result) {
 		r.Sent = append(r.Sent, Sent{d.id(), d.Bool()})
 	}
 	end := d.Byte()
-	const independent = endsWithTopics | endsWithIdentity | endsUngrouped | endsWithPriorities
+	const independent = endsWithTopics | endsWithIdentity | endsUngrouped | endsWithPriorities | endsWithSchedules
 	switch end &^ independent {
 	case endsWithHolder:
 		copy(r.Holder[:], d.Fixed(len(r.Holder)))
@@ -343,6 +358,11 @@ func (d *decoder) extension(r *Result) {
 		}
 		d.expect(r.hasPriorities())
 	}
+	if end&endsWithSchedules != 0 && r.Spool != nil {
+		r.Spool.Caps.MaxSchedules = d.Uvarint()
+		r.Spool.Schedules = d.Uvarint()
+	}
+	d.expect(r.hasSchedules() == (end&endsWithSchedules != 0))
 	r.Ungrouped = end&endsUngrouped != 0
 	d.expect(r.extended())
 }

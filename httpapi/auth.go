@@ -64,7 +64,8 @@ func (c *request) permit(k *apikey.Key, need Scope) *problem {
 	if k.Blocked {
 		return problemBlocked
 	}
-	if missing := need &^ k.Scopes; missing != 0 && k.Scopes&c.op.orScope == 0 {
+	held := k.Scopes.WithImplied()
+	if missing := need &^ held; missing != 0 && held&c.op.orScope == 0 {
 		if c.op.orScope == ScopePeek {
 			return problemNoPayloads
 		}

@@ -17,7 +17,7 @@ type scopesJSON struct {
 }
 
 func scopesOf(s Scope) scopesJSON {
-	return scopesJSON{apikey.Names(s & AllScopes), apikey.Names(s & ScopePeek)}
+	return scopesJSON{apikey.Names(s & AllScopes), apikey.Names(s & (ScopePeek | ScopeSchedule))}
 }
 
 // keyJSON describes a stored API key. The server never knows the key itself.

@@ -11,12 +11,13 @@ type Scope = apikey.Scope
 
 // These are the scopes that an API key can have.
 const (
-	ScopeSend    = apikey.Send    // send messages; an ack-and-send also needs ScopeReceive
-	ScopeReceive = apikey.Receive // receive and settle messages, and use handles
-	ScopeRead    = apikey.Read    // read queues, statistics and message listings
-	ScopeAdmin   = apikey.Admin   // create, change and delete queues, and administer the cluster
-	ScopeBackup  = apikey.Backup  // make and confirm backups, which ScopeAdmin also permits
-	ScopePeek    = apikey.Peek    // read the contents of messages and schedules, and the quotas of spools
+	ScopeSend     = apikey.Send     // send messages; an ack-and-send also needs ScopeReceive
+	ScopeReceive  = apikey.Receive  // receive and settle messages, and use handles
+	ScopeRead     = apikey.Read     // read queues, statistics and message listings
+	ScopeAdmin    = apikey.Admin    // create, change and delete queues, and administer the cluster
+	ScopeBackup   = apikey.Backup   // make and confirm backups, which ScopeAdmin also permits
+	ScopeSchedule = apikey.Schedule // manage and read schedules, which ScopeAdmin also permits
+	ScopePeek     = apikey.Peek     // read the contents of messages and schedules, and the quotas of spools
 
 	AllScopes = apikey.AllScopes
 )
@@ -31,7 +32,7 @@ type Keys = apikey.File
 
 // ParseKeys reads a key file, which has one key on each line:
 //
-//	KEY [blocked] [scopes=send,receive,read,peek,admin,backup] [spools=NAME,...] [name=LABEL]
+//	KEY [blocked] [scopes=send,receive,read,peek,schedule,admin,backup] [spools=NAME,...] [name=LABEL]
 func ParseKeys(text io.Reader) (*Keys, error) {
 	k := new(Keys)
 	if _, err := k.Reload(text, false); err != nil {

@@ -72,11 +72,11 @@ func spoolLosses(c *request) *problem {
 	if p != nil {
 		return p
 	}
-	schedules, p := c.countSchedules()
+	spool := &answer.Spools[0]
+	schedules, p := c.countSchedules(spool)
 	if p != nil {
 		return p
 	}
-	spool := &answer.Spools[0]
 	contents := loss.Contents{Queues: int64(spool.Queues), Messages: int64(spool.Messages), Keys: int64(spool.DedupKeys), Schedules: schedules}
 	have, want := spool.Caps.MaxRetentionSeconds, spool.Caps.MaxRetentionSeconds
 	if change.CapFields&fsm.FieldMaxRetention != 0 {

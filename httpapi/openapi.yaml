@@ -2049,11 +2049,39 @@ paths:
       operationId: listSchedules
       tags: [schedules]
       summary: List the schedules of a spool by name.
-      description: Requires the scope `read` or `admin`.
+      description: Requires the scope `read` or `schedule`.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/limit"
         - $ref: "#/components/parameters/afterName"
+      responses:
+        "200":
+          description: A page of schedules.
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" } }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/SchedulePage" }
+              example: { items: [] }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "402": { $ref: "#/components/responses/Suspended" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "500": { $ref: "#/components/responses/Unconfirmed" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+
+  /v1/spools/{spool}/find-schedules:
+    get:
+      operationId: findSchedules
+      tags: [schedules]
+      summary: List the schedules that have a prefix or a tenant, by name.
+      description: Requires the scope `read` or `schedule`. At least one of `prefix` and `tenant` must be given.
+      parameters:
+        - $ref: "#/components/parameters/spoolName"
+        - $ref: "#/components/parameters/limit"
+        - $ref: "#/components/parameters/afterName"
+        - { name: prefix, in: query, description: Only the names that begin with this text., schema: { type: string, pattern: "^[A-Za-z0-9_:-]+$", minLength: 1, maxLength: 80 } }
+        - { name: tenant, in: query, description: Only the schedules of this tenant., schema: { $ref: "#/components/schemas/TenantName" } }
       responses:
         "200":
           description: A page of schedules.
@@ -2076,7 +2104,7 @@ paths:
       tags: [schedules]
       summary: Create a schedule or replace its definition.
       description: |
-        Requires the scopes `admin` and `send`. An equal definition changes nothing and a pause stays in effect, so the request is
+        Requires the scopes `schedule` and `send`. An equal definition changes nothing and a pause stays in effect, so the request is
         safe to repeat. The queue or topic need not exist yet.
       parameters:
         - $ref: "#/components/parameters/spoolName"
@@ -2116,7 +2144,7 @@ paths:
       operationId: getSchedule
       tags: [schedules]
       summary: Get a schedule with its last and next ticks.
-      description: Requires the scope `read` or `admin`.
+      description: Requires the scope `read` or `schedule`.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/scheduleName"
@@ -2139,7 +2167,7 @@ paths:
       operationId: deleteSchedule
       tags: [schedules]
       summary: Delete a schedule.
-      description: Requires the scope `admin`. The messages that it has sent stay in their queues.
+      description: Requires the scope `schedule`. The messages that it has sent stay in their queues.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/scheduleName"
@@ -2160,7 +2188,7 @@ paths:
       operationId: pauseSchedule
       tags: [schedules]
       summary: Pause a schedule.
-      description: Requires the scope `admin`. The schedule stores no message after the response.
+      description: Requires the scope `schedule`. The schedule stores no message after the response.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/scheduleName"
@@ -2185,7 +2213,7 @@ paths:
       operationId: resumeSchedule
       tags: [schedules]
       summary: Resume a schedule.
-      description: Requires the scope `admin`. The ticks during the pause are not sent.
+      description: Requires the scope `schedule`. The ticks during the pause are not sent.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/scheduleName"
@@ -2210,7 +2238,7 @@ paths:
       operationId: getTicks
       tags: [schedules]
       summary: Ask when a definition of a schedule would tick.
-      description: Requires the scope `admin`. Nothing is stored.
+      description: Requires the scope `schedule`. Nothing is stored.
       parameters:
         - $ref: "#/components/parameters/spoolName"
       requestBody:
@@ -2972,7 +3000,7 @@ components:
     key:
       type: http
       scheme: bearer
-      description: An API key from the cluster or from a node's key file. The scopes are `send`, `receive`, `read`, `peek` and `admin`, and in a key file also `backup`.
+      description: An API key from the cluster or from a node's key file. The scopes are `send`, `receive`, `read`, `peek`, `schedule` and `admin`, and in a key file also `backup`. The scope `admin` includes `schedule`.
 
   parameters:
     spoolName:
@@ -3532,6 +3560,7 @@ components:
         maxDataBytes: { type: integer, format: int64, minimum: 0, maximum: 1000000000000000, description: "The quota for payloads, attributes, and group and tenant names. 0 means unlimited." }
         maxDedupKeys: { type: integer, format: int64, minimum: 0, maximum: 1000000000000000, description: 0 means unlimited. }
         maxQueues: { type: integer, format: int64, minimum: 0, maximum: 1000000000000000, description: 0 means unlimited. }
+        maxSchedules: { type: integer, format: int64, minimum: 0, maximum: 1000000000000000, description: 0 means unlimited. }
         maxRetentionSeconds: { type: integer, minimum: 0, maximum: 31536000, description: 0 means unlimited. }
     Spool:
       type: object
@@ -3544,6 +3573,7 @@ components:
         maxDataBytes: { $ref: "#/components/schemas/Count" }
         maxDedupKeys: { $ref: "#/components/schemas/Count" }
         maxQueues: { $ref: "#/components/schemas/Count" }
+        maxSchedules: { $ref: "#/components/schemas/Count" }
         maxRetentionSeconds: { $ref: "#/components/schemas/Count" }
         usage: { $ref: "#/components/schemas/SpoolUsage" }
     SpoolView:
@@ -3558,6 +3588,7 @@ components:
         maxDataBytes: { $ref: "#/components/schemas/Count" }
         maxDedupKeys: { $ref: "#/components/schemas/Count" }
         maxQueues: { $ref: "#/components/schemas/Count" }
+        maxSchedules: { $ref: "#/components/schemas/Count" }
         maxRetentionSeconds: { $ref: "#/components/schemas/Count" }
         usage: { $ref: "#/components/schemas/SpoolUsage" }
         queueCount: { $ref: "#/components/schemas/Count" }
@@ -3571,6 +3602,7 @@ components:
         dataBytes: { $ref: "#/components/schemas/Count" }
         dedupKeys: { $ref: "#/components/schemas/Count" }
         queues: { $ref: "#/components/schemas/Count" }
+        schedules: { $ref: "#/components/schemas/Count" }
     SpoolPage:
       type: object
       additionalProperties: true
@@ -3972,7 +4004,9 @@ components:
       properties:
         cron: { type: string, description: "Five fields, or a name such as `@daily`." }
         timeZone: { type: string, description: The IANA time zone of `cron`. The default is UTC. }
-        everySeconds: { type: integer, minimum: 1, maximum: 31622400, description: The schedule ticks at its multiples since the Unix epoch. }
+        everySeconds: { type: integer, minimum: 1, maximum: 31622400, description: "An interval, which counts from `startAt`, or else from the Unix epoch." }
+        startAt: { type: string, format: date-time, description: "No tick is earlier. It must be in the years 1970 to 2999, like `endAt`." }
+        endAt: { type: string, format: date-time, description: Every tick is earlier. It must be later than `startAt`. }
         missed: { type: string, enum: [latest, all, skip], description: Which ticks are sent if they are more than a minute late. The default is `latest`. }
         queue: { $ref: "#/components/schemas/Name" }
         topic: { $ref: "#/components/schemas/TopicName" }
@@ -3984,7 +4018,7 @@ components:
         priority: { $ref: "#/components/schemas/Priority" }
         delaySeconds: { type: integer, minimum: 0, maximum: 604800 }
     Schedule:
-      description: Only a key with the scope `peek` or `admin` gets the payload and the attributes.
+      description: Only a key with the scope `peek`, `schedule` or `admin` gets the payload and the attributes.
       type: object
       additionalProperties: true
       required: [name, missed, changedAt, state, nextTicks]
@@ -3993,6 +4027,8 @@ components:
         cron: { type: string }
         timeZone: { type: string }
         everySeconds: { type: integer }
+        startAt: { type: string, format: date-time }
+        endAt: { type: string, format: date-time }
         missed: { type: string, enum: [latest, all, skip] }
         queue: { $ref: "#/components/schemas/Name" }
         topic: { $ref: "#/components/schemas/TopicName" }
@@ -4005,9 +4041,11 @@ components:
         delaySeconds: { type: integer, minimum: 0, maximum: 604800 }
         changedAt: { type: string, format: date-time }
         state: { type: string, enum: [active, paused, blocked] }
+        ended: { type: boolean, description: It is true once the schedule has no tick left before its end. }
+        droppedTicks: { type: integer, format: int64, minimum: 1, description: "How many missed ticks the schedule has dropped, if any." }
         reason: { type: string, description: Why a blocked schedule cannot store its message. }
         lastTick: { type: string, format: date-time, description: "The tick of the last stored message, if any." }
-        nextTicks: { type: array, items: { type: string, format: date-time }, description: "The next three ticks, or none during a pause." }
+        nextTicks: { type: array, items: { type: string, format: date-time }, description: "Up to three next ticks, or none during a pause." }
     SchedulePage:
       type: object
       additionalProperties: true
@@ -4415,7 +4453,7 @@ components:
     KeyId: { type: string, pattern: "^[0-9a-f]{64}$", description: The SHA-256 digest of the API key. }
     KeyName: { type: string, minLength: 1, maxLength: 64, pattern: "^[!-~]+$", description: A label for people and logs. }
     KeyScopes: { type: array, minItems: 1, items: { type: string, enum: [send, receive, read, admin] } }
-    KeyExtraScopes: { type: array, items: { type: string }, description: "The scopes that `scopes` cannot list, which is `peek` today." }
+    KeyExtraScopes: { type: array, items: { type: string }, description: "The scopes that `scopes` cannot list, which are `peek` and `schedule`." }
     KeySpools: { type: array, minItems: 1, maxItems: 100, items: { $ref: "#/components/schemas/Name" }, description: The spools that the API key may use. Absent if it may use all. }
     Key:
       type: object
@@ -4523,7 +4561,7 @@ components:
       required: [name, scopes]
       properties:
         name: { $ref: "#/components/schemas/KeyName" }
-        scopes: { type: array, minItems: 1, items: { type: string, enum: [send, receive, read, admin, peek] }, description: "`peek` needs another scope beside it." }
+        scopes: { type: array, minItems: 1, items: { type: string, enum: [send, receive, read, admin, peek, schedule] }, description: "`peek` and `schedule` need another scope beside them." }
         spools: { $ref: "#/components/schemas/KeySpools" }
     Health:
       type: object

@@ -47,6 +47,7 @@ const (
 	paramGroup
 	paramReason
 	paramReasonContains
+	paramPrefix
 
 	paramCount
 )
@@ -54,7 +55,7 @@ const (
 var paramNames = [paramCount]string{
 	"waitSeconds", "handle", "mode", "uid", "match", "limit", "after", "after", "state", "tenant", "queue", "max", "to", "instance", "consistency", "id", "period",
 	"leaseSeconds", "receiveKey", "perGroup", "leasesOnly", "repeatable", "restartRetention", "after", "after", "order", "group",
-	"reason", "reasonContains",
+	"reason", "reasonContains", "prefix",
 }
 
 // paramSet is the set of query parameters that an operation accepts.
@@ -99,6 +100,7 @@ type queryValues struct {
 	drain       bool
 	uid         string
 	match       string
+	prefix      string
 	limit       int
 	afterName   string
 	byBacklog   bool // whether tenants are ordered by their backlogs instead of their names
@@ -264,6 +266,10 @@ func (q *queryValues) setFilter(p param, value string) (mistake string) {
 			return "must be a name, such as the next field of the previous page"
 		}
 		q.afterName = value
+	case paramPrefix:
+		if q.prefix = value; !fsm.ValidScheduleName(value) {
+			return "must be the beginning of a name: 1 to " + strconv.Itoa(fsm.MaxScheduleNameBytes) + " characters from A-Z a-z 0-9 _ : -"
+		}
 	case paramAfterTopic:
 		if value != "" && !fsm.ValidTopicName(value) {
 			return "must be the name of a topic, such as the next field of the previous page"

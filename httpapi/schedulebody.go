@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"strings"
+	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/input"
@@ -18,7 +19,7 @@ const (
 )
 
 var scheduleFields = []string{
-	"cron", "timeZone", "everySeconds", "missed", "queue", "topic", "payload", "payloadBase64", "attributes", "group", "tenant", "delaySeconds", "priority",
+	"cron", "timeZone", "everySeconds", "startAt", "endAt", "missed", "queue", "topic", "payload", "payloadBase64", "attributes", "group", "tenant", "delaySeconds", "priority",
 }
 
 // ParseSchedule parses the body of a request that declares a schedule. The error states only what is
@@ -41,6 +42,8 @@ func ParseSchedule(body string) (schedule.Definition, error) {
 		return d, input.Errorf("A schedule may have only one of the fields payload and payloadBase64")
 	case has["timeZone"] && !has["cron"]:
 		return d, input.Errorf("The field timeZone applies only to cron, because an interval is the same in every zone")
+	case has["endAt"] && !d.EndAt.After(d.StartAt):
+		return d, input.Errorf("The field endAt must be later than the start")
 	case has["cron"] && !has["timeZone"]:
 		d.TimeZone = "UTC"
 	}
@@ -74,6 +77,10 @@ func readScheduleField(d *schedule.Definition, name, value string) (err error) {
 		}
 	case "timeZone":
 		d.TimeZone = text
+	case "startAt":
+		d.StartAt, err = parseScheduleTime(what, text)
+	case "endAt":
+		d.EndAt, err = parseScheduleTime(what, text)
 	case "missed":
 		if d.Missed = schedule.Missed(text); !d.Missed.Valid() {
 			return input.Errorf("The field missed must be latest, all or skip")
@@ -98,6 +105,16 @@ func readScheduleField(d *schedule.Definition, name, value string) (err error) {
 		d.Tenant, err = text, input.CheckTenant(what, text)
 	}
 	return err
+}
+
+// parseScheduleTime reads a start or an end. It drops the fraction, because ticks are whole seconds.
+func parseScheduleTime(what, text string) (time.Time, error) {
+	at, err := time.Parse(time.RFC3339, text)
+	at = at.UTC().Truncate(time.Second)
+	if err != nil || at.Year() < 1970 || at.Year() > 2999 {
+		return at, input.Errorf("The %s must be an RFC 3339 time with an offset, such as 2027-03-01T09:00:00+01:00, in the years 1970 to 2999", what)
+	}
+	return at, nil
 }
 
 func checkScheduledMessage(d *schedule.Definition) error {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"time"
 	"unicode/utf8"
@@ -24,17 +25,19 @@ const (
 type scheduleJSON struct {
 	Name string `json:"name"`
 	schedule.Definition
-	Text      string   `json:"payload,omitempty"`
-	ChangedAt string   `json:"changedAt"`
-	State     string   `json:"state"`
-	Reason    string   `json:"reason,omitempty"`
-	LastTick  string   `json:"lastTick,omitempty"`
-	NextTicks []string `json:"nextTicks"`
+	Text         string   `json:"payload,omitempty"`
+	ChangedAt    string   `json:"changedAt"`
+	State        string   `json:"state"`
+	Ended        bool     `json:"ended,omitempty"` // Generated clients would reject a new value of State.
+	Reason       string   `json:"reason,omitempty"`
+	LastTick     string   `json:"lastTick,omitempty"`
+	DroppedTicks int64    `json:"droppedTicks,omitempty"`
+	NextTicks    []string `json:"nextTicks"`
 }
 
 func (c *request) scheduleOf(ctx context.Context, s *schedule.Schedule) scheduleJSON {
-	out := scheduleJSON{Name: s.Name, Definition: s.Definition, ChangedAt: format.Time(s.ChangedAtMs), State: "active"}
-	if !c.seesHiddenSettings() { // The scope read never shows what a message contains.
+	out := scheduleJSON{Name: s.Name, Definition: s.Definition, ChangedAt: format.Time(s.ChangedAtMs), State: "active", Ended: s.Ended(), DroppedTicks: s.DroppedCount}
+	if !c.seesHiddenSettings() && c.key.Scopes&ScopeSchedule == 0 { // The scope read never shows what a message contains.
 		out.Payload, out.Attributes = nil, nil
 	}
 	if utf8.Valid(out.Payload) {
@@ -42,9 +45,10 @@ func (c *request) scheduleOf(ctx context.Context, s *schedule.Schedule) schedule
 	}
 	now := schedule.TimeOfDayMs(c.s.broker) / 1000
 	out.Reason = s.Blocked(ctx, c.s.broker, now)
-	if s.Paused {
+	switch {
+	case s.Paused:
 		out.State = "paused"
-	} else if out.Reason != "" {
+	case out.Reason != "":
 		out.State = "blocked"
 	}
 	if s.LastTick > 0 {
@@ -73,14 +77,18 @@ func previewTicks(c *request) *problem {
 	return nil
 }
 
-func (c *request) countSchedules() (n int64, _ *problem) {
+// countSchedules returns the number of the spool's schedules.
+func (c *request) countSchedules(spool *fsm.SpoolInfo) (n int64, _ *problem) {
+	if isCounted := spool.Schedules > 0; isCounted { // It is 0 during a held upgrade.
+		return int64(spool.Schedules), nil
+	}
 	if p := c.reserveAnswer(fsm.Query{Kind: fsm.QueryDocuments, Limit: fsm.MaxDocuments, MaxBytes: partBytes}); p != nil {
 		return 0, p
 	}
 	store := c.schedules()
 	store.MaxBytes = partBytes
 	for after := ""; ; {
-		found, more, err := store.List(c.commandContext(), after, fsm.MaxDocuments)
+		found, more, err := store.List(c.commandContext(), schedule.Filter{}, after, fsm.MaxDocuments)
 		if err != nil {
 			return 0, unreadable(err)
 		}
@@ -94,9 +102,17 @@ func (c *request) countSchedules() (n int64, _ *problem) {
 
 func (c *request) schedules() schedule.Store { return schedule.Store{Node: c.s.broker, Spool: c.spool} }
 
+func problemScheduleQuota(quota uint64) *problem {
+	return &problem{status: 403, kind: "schedule_limit", details: map[string]any{"max": quota},
+		message: fmt.Sprintf("The spool has reached its quota of %d schedules, so this one was not created. Delete one that is no longer needed, or raise the spool's maxSchedules.", quota)}
+}
+
 func (c *request) problemOfSchedule(err error) *problem {
 	if rejected, ok := errors.AsType[*schedule.RejectedError](err); ok {
 		r := &rejected.Result
+		if r.Cap == fsm.CapSchedules {
+			return problemScheduleQuota(r.Max)
+		}
 		return cmp.Or(problemOfDocument(r.Code, fsm.ScheduleDocument, r.Max), problemOfResult(r, ""), problemUnconfirmed)
 	}
 	if c.op.method == http.MethodGet {
@@ -152,6 +168,14 @@ func deleteSchedule(c *request) *problem {
 	return nil
 }
 
+// findSchedules needs a filter, so that an unset variable cannot select the schedules of every tenant.
+func findSchedules(c *request) *problem {
+	if c.query.prefix == "" && c.query.tenant == "" {
+		return badRequest("The request needs the query parameter prefix or tenant")
+	}
+	return listSchedules(c)
+}
+
 func listSchedules(c *request) *problem {
 	if p := c.reserveAnswer(fsm.Query{Kind: fsm.QueryDocuments, Limit: c.query.limit + 1, MaxBytes: partBytes}); p != nil {
 		return p
@@ -159,7 +183,7 @@ func listSchedules(c *request) *problem {
 	store := c.schedules()
 	store.MaxBytes = partBytes
 	return respondInParts(c, func(after string, limit int) (page[scheduleJSON], *problem) {
-		found, more, err := store.List(c.commandContext(), after, limit)
+		found, more, err := store.List(c.commandContext(), schedule.Filter{Prefix: c.query.prefix, Tenant: c.query.tenant}, after, limit)
 		if err != nil {
 			return page[scheduleJSON]{}, c.problemOfSchedule(err)
 		}

@@ -80,14 +80,17 @@ func TestMistakesInSchedules(t *testing.T) {
 		attributes += fmt.Sprintf(`,"%d":""`, i)
 	}
 	for body, want := range map[string]string{
-		`"queue":"q"`:                                "cron and everySeconds",
-		`"cron":"0 24 * * *","queue":"q"`:            "field cron is invalid: the hour",
-		`"cron":"@daily","timeZone":"","queue":"q"`:  "field timeZone must",
-		`"everySeconds":0`:                           "field everySeconds",
-		`"queue":"a b"`:                              "field queue",
-		valid + `"cron":"@daily"`:                    "cron and everySeconds",
-		valid + `"topic":"t"`:                        "queue and topic",
-		valid + `"timeZone":"UTC"`:                   "only to cron",
+		`"queue":"q"`:                               "cron and everySeconds",
+		`"cron":"0 24 * * *","queue":"q"`:           "field cron is invalid: the hour",
+		`"cron":"@daily","timeZone":"","queue":"q"`: "field timeZone must",
+		`"everySeconds":0`:                          "field everySeconds",
+		`"queue":"a b"`:                             "field queue",
+		valid + `"cron":"@daily"`:                   "cron and everySeconds",
+		valid + `"topic":"t"`:                       "queue and topic",
+		valid + `"timeZone":"UTC"`:                  "only to cron",
+		valid + `"startAt":"2027-03-01T09:00:00"`:   "field startAt",
+		valid + `"endAt":"0001-01-01T00:00:00Z"`:    "field endAt",
+		valid + `"startAt":"2027-03-01T09:00:00Z","endAt":"2027-03-01T10:00:00+01:00"`: "later than the start",
 		valid + `"missed":"none"`:                    "field missed",
 		valid + `"payload":{}`:                       "field payload",
 		valid + `"payload":"","payloadBase64":""`:    "only one",
@@ -105,4 +108,45 @@ func TestMistakesInSchedules(t *testing.T) {
 	wantProblem(t, do(s, "PUT", longest+"n", nightlyBody), 400, "")
 	wantStatus(t, do(s, "PUT", longest, "{"+largest+`"}`), 201)
 	wantStatus(t, do(s, "PUT", longest, "{"+attributes+"}}"), 200)
+}
+
+func TestSchedulesAreListedByPrefixAndTenant(t *testing.T) {
+	s, _ := newDeliveryServer(t, "")
+	wantStatus(t, do(s, "PUT", "/v1/spools/other", ""), 201)
+	for name, tenant := range map[string]string{"az": "x", "b": "y", "b-1": "x", "bz": "x", "c": "xy"} {
+		for _, spool := range []string{spoolURL, "/v1/spools/other"} {
+			wantStatus(t, do(s, "PUT", spool+"/schedules/"+name, `{"cron":"@daily","queue":"q","tenant":"`+tenant+`"}`), 201)
+		}
+	}
+	for query, want := range map[string]string{
+		"prefix=b": "b b-1 bz >", "prefix=b&limit=2": "b b-1 >b-1", "prefix=b&after=b-1": "bz >", "prefix=b&after=a": "b b-1 bz >", "prefix=a&after=b": ">",
+		"tenant=x": "az b-1 bz >", "tenant=x&limit=1&after=az": "b-1 >b-1", "tenant=x&prefix=b&limit=2": "b-1 bz >", "tenant=z": ">",
+	} {
+		for _, spool := range []string{spoolURL, "/v1/spools/other"} {
+			got, names := decode[page[scheduleJSON]](t, do(s, "GET", spool+"/find-schedules?"+query, "")), ""
+			for _, item := range got.Items {
+				names += item.Name + " "
+			}
+			if names+">"+got.Next != want {
+				t.Errorf("%s: got %s>%s, want %s", query, names, got.Next, want)
+			}
+		}
+	}
+	for _, query := range []string{"", "tenant=", "prefix="} { // An unset variable must not select every schedule.
+		wantProblem(t, do(s, "GET", spoolURL+"/find-schedules?"+query, ""), 400, "")
+	}
+}
+
+func TestASpoolsQuotaOfSchedules(t *testing.T) {
+	s, _ := newDeliveryServer(t, "")
+	wantStatus(t, do(s, "PUT", testSchedule, nightlyBody), 201)
+	if got := decode[spoolJSON](t, do(s, "PATCH", spoolURL, `{"maxSchedules":1}`)); got.MaxSchedules != 1 || got.Usage.Schedules != 1 {
+		t.Errorf("the spool is %+v", got)
+	}
+	if got := wantProblem(t, do(s, "PUT", testSchedule+"2", nightlyBody), 403, "schedule_limit"); !strings.Contains(got.Message, "maxSchedules") {
+		t.Errorf("the message is %q", got.Message)
+	}
+	wantStatus(t, do(s, "PUT", testSchedule, `{"cron":"@daily","queue":"q"}`), 200)
+	wantStatus(t, do(s, "DELETE", testSchedule, ""), 204)
+	wantStatus(t, do(s, "PUT", testSchedule+"2", nightlyBody), 201)
 }

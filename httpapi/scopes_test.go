@@ -25,18 +25,20 @@ var routesByScopes = map[string]string{
 	"read,peek or read,receive": "messages_search",
 	"read": `troubles queue_get queues_list stats history tenants_list messages_list reasons_list messages_find messages_trail jobs_list
 		topics_list topic_match`,
-	"read or receive": "job_get",
-	"read or admin":   "spool_get topic_get schedule_get schedules_list",
+	"read or receive":           "job_get",
+	"read or admin":             "spool_get topic_get",
+	"read or admin or schedule": "schedule_get schedules_list schedules_find",
+	"admin or schedule":         "schedule_delete schedule_pause schedule_resume schedule_ticks",
 	"read or send or receive": `sqs_get_queue_url sqs_get_queue_attributes sqs_list_queues sqs_list_dead_letter_source_queues sqs_list_queue_tags
 		sqs_list_message_move_tasks sns_get_topic_attributes sns_list_topics sns_get_subscription_attributes sns_list_subscriptions
 		sns_list_subscriptions_by_topic sns_list_tags_for_resource`,
-	"admin or send or receive": "sqs_create_queue sqs_set_queue_attributes sqs_tag_queue sns_create_topic sns_set_topic_attributes sns_tag_resource",
-	"admin or receive":         "sns_subscribe sns_set_subscription_attributes",
-	"admin or backup":          "cluster_backup cluster_backup_confirm",
-	"admin,send":               "schedule_put",
+	"admin or send or receive":    "sqs_create_queue sqs_set_queue_attributes sqs_tag_queue sns_create_topic sns_set_topic_attributes sns_tag_resource",
+	"admin or receive":            "sns_subscribe sns_set_subscription_attributes",
+	"admin or backup":             "cluster_backup cluster_backup_confirm",
+	"admin,send or schedule,send": "schedule_put",
 	"admin": `spools_list spool_create spool_update spool_delete queue_create queue_update queue_delete
-		spool_losses queue_losses topic_losses channel_losses schedule_ticks
-		topic_create topic_update topic_delete subscribe unsubscribe schedule_delete schedule_pause schedule_resume
+		spool_losses queue_losses topic_losses channel_losses
+		topic_create topic_update topic_delete subscribe unsubscribe
 		cluster_overview cluster_remove cluster_transfer cluster_finish_upgrade keys_list key_put key_delete
 		channel_put channel_get channel_delete channels_list channel_status channel_replay
 		connector_put connector_get connector_delete connectors_list
@@ -62,7 +64,7 @@ func matrixPermits(t *testing.T, route, scopes string) bool {
 func everyKey(t *testing.T) (*Keys, map[string]string) {
 	file := "all-key\n"
 	keys := make(map[string]string)
-	for scopes := range ScopePeek << 1 {
+	for scopes := range ScopeSchedule << 1 {
 		if scopes&AllScopes != 0 {
 			key := fmt.Sprint("key-", uint8(scopes))
 			keys[scopes.String()] = key
@@ -195,4 +197,18 @@ func TestAConditionalUpdateRevivesNoKey(t *testing.T) {
 	wantStatus(t, do(s, "DELETE", path, "", asAdmin...), 204)
 	wantProblem(t, do(s, "PUT", path, terms, ifItExists...), 404, "key_not_found")
 	wantStatus(t, do(s, "GET", "/v1/key", "", "Authorization", "Bearer srk_mine"), 401)
+}
+
+func TestTheScopeScheduleStaysInItsSpools(t *testing.T) {
+	s := newTestServer(t, newLocalBroker(), withKeys(t))
+	asApp := []string{"Authorization", "Bearer app-key"}
+	wantStatus(t, do(s, "PUT", "/v1/spools/other", "{}", asAdmin...), 201)
+	wantStatus(t, do(s, "PUT", "/v1/keys/"+idOf("app-key"), `{"name":"app","scopes":["schedule"]}`, asAdmin...), 400)
+	wantStatus(t, do(s, "PUT", "/v1/keys/"+idOf("app-key"), `{"name":"app","scopes":["schedule","send"],"spools":["default"]}`, asAdmin...), 201)
+	if w := do(s, "PUT", testSchedule, nightlyBody, asApp...); w.Code != 201 || !strings.Contains(w.Body.String(), "secret") {
+		t.Errorf("in its own spool: %d %s", w.Code, w.Body)
+	}
+	wantStatus(t, do(s, "PUT", "/v1/spools/other/schedules/s", nightlyBody, asApp...), 403)
+	wantStatus(t, do(s, "GET", "/v1/spools/other/find-schedules?tenant=a", "", asApp...), 403)
+	wantStatus(t, do(s, "DELETE", testQueue, "", asApp...), 403)
 }

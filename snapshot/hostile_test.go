@@ -53,9 +53,9 @@ func emptyMachine() *fsm.Machine {
 
 func emptyHeader() []byte { return appendHeader(nil, emptyMachine().Image().Header(), Version) }
 
-func emptyBody() (spools []byte, n counts) {
+func emptyBody(version uint32) (spools []byte, n counts) {
 	for s := range emptyMachine().Image().Spools() {
-		spools = appendSpool(spools, s)
+		spools = appendSpool(spools, s, version)
 		n.spools++
 	}
 	return spools, n
@@ -63,7 +63,7 @@ func emptyBody() (spools []byte, n counts) {
 
 func emptyForge() (*forge, counts) {
 	f := newForge(Version).block(blockHeader, emptyHeader())
-	spools, n := emptyBody()
+	spools, n := emptyBody(Version)
 	return f.block(blockRecords, spools), n
 }
 
@@ -127,7 +127,7 @@ func TestForgedSnapshots(t *testing.T) {
 			f.block(blockRecords, appendMessage(appendQueue(nil, queue, Version), from, nil, Version))
 		}, "an impossible state"},
 		{"spool after a queue", func(f *forge, n counts) {
-			f.block(blockRecords, appendSpool(appendQueue(nil, queue, Version), fsm.SpoolRecord{Name: "z"}))
+			f.block(blockRecords, appendSpool(appendQueue(nil, queue, Version), fsm.SpoolRecord{Name: "z"}, Version))
 		}, "a record of kind 1"},
 		{"claim of a channel without one", func(f *forge, n counts) {
 			f.block(blockRecords, appendChannelClaim(nil, fsm.ChannelClaimRecord{}, Version))
@@ -148,11 +148,11 @@ func TestForgedSnapshots(t *testing.T) {
 		}, "a claim of channel"},
 		{"channel in version 1", func(f *forge, n counts) {
 			header := appendHeader(nil, emptyMachine().Image().Header(), 1)
-			spools, _ := emptyBody()
+			spools, _ := emptyBody(1)
 			*f = *newForge(1).block(blockHeader, header).block(blockRecords, appendChannel(spools, channel))
 		}, "a record of kind 5"},
 		{"receipt in version 3", func(f *forge, n counts) {
-			spools, _ := emptyBody()
+			spools, _ := emptyBody(3)
 			*f = *newForge(3).block(blockHeader, appendHeader(nil, emptyMachine().Image().Header(), 3)).block(blockRecords, appendReceipt(spools, fsm.ReceiptRecord{}))
 		}, "a record of kind 10"},
 		{"receipt from the future", func(f *forge, n counts) { f.block(blockRecords, appendReceipt(nil, fsm.ReceiptRecord{AtMs: 1})) }, "a receipt is out of order"},
@@ -376,7 +376,7 @@ func FuzzRecords(f *testing.F) {
 	message.Enveloped, message.Change, message.BackoffMs, message.Reason = true, 7, 500, "why"
 	message.Group, message.UnblockedAtMs, message.ReceiveKey, message.Position = fsm.Fingerprint{1}, 4, fsm.Fingerprint{2}, 3
 	f.Add(appendReceipt(appendMessage(appendQueue(nil, ordered, Version), message, nil, Version), fsm.ReceiptRecord{Sent: message.Origin.ID}))
-	f.Add(appendSpool(nil, fsm.SpoolRecord{Name: "z", Suspended: true, Caps: fsm.Caps{MaxMessages: 300}}))
+	f.Add(appendSpool(nil, fsm.SpoolRecord{Name: "z", Suspended: true, Caps: fsm.Caps{MaxMessages: 300}}, Version))
 	open := fsm.ChannelClaimRecord{Key: fsm.Fingerprint{1}, Owner: fsm.Owner{2}, LapsesAtMs: 5, WindowEndsMs: 7}
 	f.Add(appendConnector(appendChannelClaim(appendChannel(nil, channel), open, Version), channel.DocumentRecord))
 	f.Fuzz(func(t *testing.T, records []byte) {
@@ -396,7 +396,7 @@ func recode(records []byte) (again []byte, ok bool) {
 	for len(d.Rest) > 0 {
 		switch d.Byte() {
 		case recordSpool:
-			again = appendSpool(again, d.spool())
+			again = appendSpool(again, d.spool(), Version)
 		case recordQueue:
 			again = appendQueue(again, d.queue(), Version)
 		case recordTopic:

@@ -109,12 +109,16 @@ func appendHeader(dst []byte, h fsm.HeaderRecord, version uint32) []byte {
 	return dst
 }
 
-func appendSpool(dst []byte, s fsm.SpoolRecord) []byte {
+func appendSpool(dst []byte, s fsm.SpoolRecord, version uint32) []byte {
 	dst = append(dst, recordSpool)
 	dst = appendString(dst, s.Name)
 	dst = appendBool(dst, s.Suspended)
 	c := s.Caps
-	return appendUvarints(dst, c.MaxMessages, c.MaxDataBytes, c.MaxDedupKeys, c.MaxQueues, uint64(c.MaxRetentionSeconds))
+	dst = appendUvarints(dst, c.MaxMessages, c.MaxDataBytes, c.MaxDedupKeys, c.MaxQueues, uint64(c.MaxRetentionSeconds))
+	if version >= 9 {
+		dst = appendUvarints(dst, c.MaxSchedules)
+	}
+	return dst
 }
 
 // withJobs is a flag in a queue's state byte. If it is set, the record includes the queue's jobs, which
@@ -378,7 +382,7 @@ func (d *decoder) settings(s *fsm.Settings, v fsm.Version) {
 }
 
 func (d *decoder) spool() fsm.SpoolRecord {
-	return fsm.SpoolRecord{
+	s := fsm.SpoolRecord{
 		Name:      d.String(fsm.MaxNameBytes),
 		Suspended: d.Bool(),
 		Caps: fsm.Caps{
@@ -389,6 +393,10 @@ func (d *decoder) spool() fsm.SpoolRecord {
 			MaxRetentionSeconds: d.Uint32(),
 		},
 	}
+	if d.version >= 9 {
+		s.Caps.MaxSchedules = d.Uvarint()
+	}
+	return s
 }
 
 func (d *decoder) queue() fsm.QueueRecord {

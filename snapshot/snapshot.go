@@ -50,7 +50,7 @@ func write(w io.Writer, img *fsm.Image, files *numbered, salvage Salvage) error 
 	var n counts
 	for s := range img.Spools() {
 		out.room(0)
-		out.buf = appendSpool(out.buf, s)
+		out.buf = appendSpool(out.buf, s, version)
 		n.spools++
 	}
 	texts := &textSource{files: files, salvage: salvage}

@@ -230,15 +230,15 @@ export const subscribe = (topic, queue, body) => call('PUT', subscriptionPath(to
 export const unsubscribe = (topic, queue) => remove(subscriptionPath(topic, queue));
 
 const schedulePath = name => inSpool(`/schedules/${encodeURIComponent(name)}`);
-export const schedules = (query, signal) => read(inSpool('/schedules'), { query, signal });
+export const schedules = (query, signal) => read(inSpool(query.prefix || query.tenant ? '/find-schedules' : '/schedules'), { query, signal });
 export const findSchedule = (name, signal) => read(schedulePath(name), { signal }).catch(orNull);
 export const putSchedule = (name, definition) => call('PUT', schedulePath(name), { body: JSON.stringify(definition) });
 export const nextTicks = async definition => (await (await call('POST', inSpool('/ticks'), { body: JSON.stringify(definition) })).json()).nextTicks;
 export const changeSchedule = (name, verb) => call('POST', `${schedulePath(name)}/${verb}`);
 export const deleteSchedule = name => remove(schedulePath(name));
 
-/** Reads all topics or all schedules of a spool. */
-export const allOf = (kind, spoolName, signal) => allPages(query => look(`${spoolPath(spoolName)}/${kind}`, { query, signal }));
+export const allTopics = (spoolName, signal) => allPages(query => look(`${spoolPath(spoolName)}/topics`, { query, signal }));
+export const firstSchedules = (spoolName, signal) => look(`${spoolPath(spoolName)}/schedules`, { query: { limit: 1000 }, signal });
 
 export const spools = (query, signal) => look('/v1/spools', { query, signal });
 

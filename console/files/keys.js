@@ -2,7 +2,7 @@ import { changeKey, conflict, deleteKey, keys, putKey, scopesOf, sha256, uninfor
 import { button, confirm, copyButton, h, heading, moment, poll, problems, rows, set, table, tableRow } from './ui.js';
 import { field } from './forms.js';
 
-const scopes = { send: 'send messages', receive: 'receive, inspect, recover and discard messages', read: 'list queues and messages, without payloads', peek: 'with read, also see payloads and quotas', admin: 'manage queues and, unless restricted to spools, the whole cluster' };
+const scopes = { send: 'send messages', receive: 'receive, inspect, recover and discard messages', read: 'list queues and messages, without payloads', peek: 'with read, also see payloads and quotas', schedule: 'with send, manage schedules', admin: 'manage queues and, unless restricted to spools, the whole cluster' };
 
 /** What a key may do, to be filled in. terms returns it as the API takes it. */
 function termFields(now) {

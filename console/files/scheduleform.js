@@ -7,7 +7,7 @@ import { confirm, h, moment, notice, until } from './ui.js';
 
 /** @typedef {Record<string, any>} Definition The members of a schedule that a request can set. */
 
-const timing = ['cron', 'timeZone', 'everySeconds'];
+const timing = ['cron', 'timeZone', 'everySeconds', 'startAt', 'endAt'];
 const members = [...timing, 'missed', 'queue', 'topic', 'payload', 'payloadBase64', 'attributes', 'group', 'tenant', 'delaySeconds', 'priority'];
 
 /**
@@ -34,6 +34,8 @@ const fieldsFor = shown => [
   field('Cron expression', { name: 'cron', placeholder: '30 2 * * *', ...unformatted }, 'Five fields, or a name such as @daily.'),
   field('Time zone', { name: 'timeZone', placeholder: 'UTC', ...unformatted }, 'Of the cron expression, such as Europe/Berlin.'),
   field('Or every', { name: 'every', pattern: duration.pattern, ...unformatted }, 'An interval, such as 10m, instead of a cron expression.'),
+  field('Start', { name: 'startAt', placeholder: 'none', ...unformatted }, 'Such as 2027-03-01T09:00:00+01:00. An interval counts from it.'),
+  field('End', { name: 'endAt', placeholder: 'none', ...unformatted }, 'Every tick is before this time.'),
   choice('Missed ticks', 'missed', ['latest', 'all', 'skip'], 'Which ticks are sent after an outage.'),
   field('Queue', { name: 'queue', ...naming, required: false }),
   field('Or topic', { name: 'topic', ...naming, required: false, maxlength: 256 }),
@@ -70,6 +72,8 @@ function definitionOf(typed, initial, shown) {
     cron: typed.cron.trim(),
     timeZone: typed.cron.trim() && typed.timeZone.trim(),
     everySeconds: duration.read(typed.every),
+    startAt: typed.startAt.trim(),
+    endAt: typed.endAt.trim(),
     delaySeconds: duration.read(typed.delay),
     priority: Number(typed.priority),
     attributes: typed.attributes === initial.attributes ? shown?.attributes : attributes,
@@ -88,7 +92,7 @@ async function showTicks(element, definition) {
   try {
     /** @type {string[]} */
     const ticks = await nextTicks({ ...pick(definition, timing), queue: 'any' });
-    place.append(notice('info', 'Next ticks:', ticks.map(tick => `${moment(tick)} (${until(tick)})`).join(', ')));
+    place.append(notice('info', 'Next ticks:', ticks.map(tick => `${moment(tick)} (${until(tick)})`).join(', ') || 'none'));
   } catch (error) {
     place.append(notice('bad', null, /** @type {Error} */ (error).message));
   }
@@ -118,7 +122,7 @@ export function askForSchedule(shown) {
   };
   return confirm({
     title: `${shown ? `Edit schedule ${shown.name}` : 'New schedule'} in spool ${spool.get()}`,
-    text: shown ? 'New times drop the unsent ticks of the old ones. A file or an application that declares this schedule will overwrite your changes.' : 'It sends nothing for the past.',
+    text: shown ? 'The ticks that are already due are still sent. A file or an application that declares this schedule will overwrite your changes.' : 'It sends nothing for the past.',
     field: h('div', { class: 'form columns' }, name, fields.slice(0, timing.length), ticks, fields.slice(timing.length)),
     verb: shown ? 'Save' : 'Create', danger: false, act: save,
   });

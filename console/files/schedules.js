@@ -1,23 +1,24 @@
 // The list of a spool's schedules.
 
-import { changeSchedule, deleteSchedule, mayInSpools, pageOf, pageOfTopic, schedules, serverNow, spool } from './api.js';
+import { changeSchedule, deleteSchedule, linkTo, mayInSpools, pageOf, pageOfTopic, schedules, serverNow, spool } from './api.js';
 import { Sending } from './calls.js';
 import { duration } from './forms.js';
 import { pagedListing } from './listing.js';
 import { attributeList, payloadViewer } from './payload.js';
 import { askForSchedule } from './scheduleform.js';
 import { asciiJSON, pathOf } from './send.js';
-import { ago, button, confirm, dialog, facts, h, heading, moment, plural, say, secondsSince, set, tableRow, until } from './ui.js';
+import { ago, button, confirm, dialog, facts, filterForm, h, heading, moment, plural, say, secondsSince, set, tableRow, until } from './ui.js';
 
 const columns = [['Schedule', 'name'], ['State', 'wide'], ['Ticks'], ['Sends to', 'two target'], ['Last tick'], ['Next tick', 'two labelled'], ['', 'wide actions']];
-const states = { active: ['Active', 'good'], paused: ['Paused', 'warn'], blocked: ['Blocked', 'bad'] };
+const states = { active: ['Active', 'good'], paused: ['Paused', 'warn'], blocked: ['Blocked', 'bad'], ended: ['Ended', ''] };
 
-const mayDeclare = () => mayInSpools('admin') && mayInSpools('send');
+const mayManage = () => mayInSpools('admin') || mayInSpools('schedule');
+const mayDeclare = () => mayManage() && mayInSpools('send');
 
 function askToPauseOrResume({ name, state }) {
   const verb = state === 'paused' ? 'Resume' : 'Pause';
   return confirm({
-    title: `${verb} schedule ${name} in spool ${spool.get()}?`, text: 'Ticks during a pause are never sent.', verb,
+    title: `${verb} schedule ${name} in spool ${spool.get()}?`, text: 'Ticks during a pause are never sent. Those that were due before it are sent after it.', verb,
     act: () => changeSchedule(name, verb.toLowerCase()),
   });
 }
@@ -83,15 +84,15 @@ function scheduleRow({ name }, refresh) {
   let latest;
   const pause = button('', () => askToPauseOrResume(latest).then(refresh));
   set(first, name);
-  if (mayInSpools('admin') || mayInSpools('peek')) actions.append(button('Payload', () => showMessage(latest)));
+  if (mayManage() || mayInSpools('peek')) actions.append(button('Payload', () => showMessage(latest)));
   if (mayDeclare()) actions.append(button('Send now…', () => askToSend(latest)), button('Edit…', () => askForSchedule(latest).then(refresh)));
-  if (mayInSpools('admin')) actions.append(pause, button('Delete…', () => askToDelete(name).then(refresh), true));
+  if (mayManage()) actions.append(pause, button('Delete…', () => askToDelete(name).then(refresh), true));
   return {
     element,
     update(now) {
       latest = now;
       const { cron, timeZone = 'UTC', everySeconds, queue, topic, lastTick, nextTicks: [nextTick] } = now;
-      const [label, colour] = states[now.state];
+      const [label, colour] = states[now.ended ? 'ended' : now.state];
       setWithDetail(state, label, now.reason, `state ${colour}`);
       setWithDetail(ticks, cron ? h('code', {}, cron) : `Every ${duration.write(everySeconds)}`, cron && timeZone);
       setWithDetail(target, h('a', { href: queue ? pageOf(queue) : pageOfTopic(topic) }, queue ?? topic), queue ? 'queue' : 'topic');
@@ -102,9 +103,20 @@ function scheduleRow({ name }, refresh) {
   };
 }
 
+const filterNames = ['prefix', 'tenant'];
+
+/** Returns the filters that have a value in a query. */
+const filterOf = query => Object.fromEntries([...query].filter(([name, value]) => filterNames.includes(name) && value));
+
+function filters(filter) {
+  const addressWith = name => value => linkTo(`/schedules?${new URLSearchParams(filterOf(Object.entries({ ...filter, [name]: value })))}`);
+  return h('div', { class: 'row' }, filterNames.map(name => filterForm(name, filter[name] ?? '', addressWith(name))));
+}
+
 export const schedulesPage = context => [
   heading('Schedules', mayDeclare() && button('New schedule…', () => askForSchedule())),
   h('p', { class: 'soft' }, `A schedule sends a message at each tick. The last and next ticks are in your time zone, ${new Intl.DateTimeFormat().resolvedOptions().timeZone}.`,
-    !mayDeclare() && ' Creating or editing one needs an API key with the admin and send scopes.'),
-  ...pagedListing(context, { path: '/schedules', caption: 'Schedules', columns, list: schedules, makeRow: scheduleRow, empty: 'There are no schedules.' }),
+    !mayDeclare() && ' Creating or editing one needs an API key with the send scope, and schedule or admin.'),
+  filters(filterOf(context.query)),
+  ...pagedListing(context, { path: '/schedules', filter: filterOf(context.query), caption: 'Schedules', columns, list: schedules, makeRow: scheduleRow, empty: 'There are no schedules.' }),
 ];

@@ -6,8 +6,8 @@ import { confirmDeletion, lossQuestion } from './losses.js';
 /** What a spool may be held to. A limit of 0 is none. */
 const cap = (name, unit, used, most, format = count) => ({
   name, unit, most,
-  share: ({ usage, [most]: limit }) => limit ? usage[used] / limit : 0,
-  text: ({ usage, [most]: limit }) => limit ? `${format(usage[used])} of ${format(limit)}` : format(usage[used]),
+  share: ({ usage, [most]: limit }) => limit ? (usage[used] ?? 0) / limit : 0,
+  text: ({ usage, [most]: limit }) => limit ? `${format(usage[used] ?? 0)} of ${format(limit)}` : format(usage[used] ?? 0),
 });
 
 export const caps = [
@@ -15,6 +15,7 @@ export const caps = [
   cap('Messages', 'messages', 'messages', 'maxMessages'),
   cap('Payload size', 'of payloads', 'dataBytes', 'maxDataBytes', bytes),
   cap('Deduplication keys', 'deduplication keys', 'dedupKeys', 'maxDedupKeys'),
+  cap('Schedules', 'schedules', 'schedules', 'maxSchedules'),
 ];
 
 const limits = [

@@ -1,15 +1,14 @@
 // Messages that never reach their queue, and so appear in no queue's statistics: copies that a topic misses, and ticks of blocked schedules.
 
-import { allOf, linkTo, pageOfTopic } from './api.js';
+import { allTopics, firstSchedules, linkTo, pageOfTopic } from './api.js';
 import { button, h, linkList, notice, plural } from './ui.js';
 
 const msPerRequest = 500, maxAgeMs = 60_000; // A larger cluster is scanned less often.
 
 /** Leaves out what cannot be read, as in a suspended spool. */
 async function scanSpool(spool, signal) {
-  const list = kind => allOf(kind, spool, signal).catch(() => []);
-  const [topics, schedules] = await Promise.all([list('topics'), list('schedules')]);
-  return { spool, topics, schedules, requests: 2 + (topics.length + schedules.length) / 100 };
+  const [topics, { items: schedules, next }] = await Promise.all([allTopics(spool, signal).catch(() => []), firstSchedules(spool, signal).catch(() => ({ items: [] }))]);
+  return { spool, topics, schedules, partial: Boolean(next), requests: 2 + (topics.length + schedules.length) / 100 };
 }
 
 /** Returns a function that takes the names of spools, and resolves to the topics and schedules of each. */
@@ -48,6 +47,7 @@ export function undeliveredNotices(scans, nameSpools) {
     broken && notice('bad', 'Subscribed queues are missing or draining.', 'Create them again or unsubscribe them: ', linkList(broken, topicLink)),
     blocked.length > 0 && notice('bad', `${plural(blocked.length, 'schedule is', 'schedules are')} blocked.`,
       linkList(blocked, one => [h('a', { href: linkTo('/schedules', one.spool) }, nameOf(one)), `: ${one.reason}`])),
+    scans.some(scan => scan.partial) && notice('info', 'Only the first 1,000 schedules of a spool are checked here.', 'The alert SpoolraftScheduleBlocked covers all of them.'),
     pastLossNotice(working, topicLink),
   ].filter(Boolean);
 }

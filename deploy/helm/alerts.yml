@@ -510,10 +510,10 @@ groups:
         labels: {severity: warning}
         annotations:
           runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#queue-alerts
-          summary: "Schedule {{ $labels.schedule }} in spool {{ $labels.spool }} of {{ $labels.job }} {{ if $labels.outcome }}has dropped ticks that it missed{{ else }}cannot store its message{{ end }}"
+          summary: "{{ with $labels.schedule }}Schedule {{ . }}{{ else }}A schedule{{ end }} in spool {{ $labels.spool }} of {{ $labels.job }} {{ if $labels.outcome }}has dropped ticks that it missed{{ else }}cannot store its message{{ end }}"
           description: >-
-            {{ if $labels.outcome }}The schedule was blocked or the cluster was down, and the leader's log has the times. Send any that must still run. `--missed all` keeps such ticks.
-            {{- else }}`spoolraft schedule get {{ $labels.schedule }} --spool {{ $labels.spool }}` shows the cause. The schedule continues by itself once that is fixed.{{ end }}
+            {{ if $labels.outcome }}The schedule was blocked{{ if not $labels.schedule }} or deleted,{{ end }} or the cluster was down, and the leader's log has the times. Send any that must still run. `--missed all` keeps such ticks.
+            {{- else }}`spoolraft schedule {{ with $labels.schedule }}get {{ . }}{{ else }}list{{ end }} --spool {{ $labels.spool }}` shows the cause. The schedule continues by itself once that is fixed.{{ end }}
 
       - alert: SpoolraftChannelDegraded
         expr: max by (job, channel) (spoolraft_channel_degraded) == 1

@@ -47,6 +47,8 @@ func (m *Model) command(c *fsm.Command) fsm.Result {
 		return m.resume(c)
 	case c.Op >= fsm.OpPutDocument && c.Op <= fsm.OpReleaseClaim, c.Op == fsm.OpMoveMark:
 		return m.unspooled(c)
+	case m.rules < 34 && limitsSchedules(c) && (m.spool != nil || c.Op == fsm.OpCreateSpool):
+		return refuse(fsm.CodeInvalidCommand)
 	case c.Op == fsm.OpCreateSpool:
 		return m.createSpool(c)
 	case m.spool == nil:

@@ -2,6 +2,7 @@ package model
 
 import (
 	"cmp"
+	"encoding/json"
 	"slices"
 	"strings"
 
@@ -123,8 +124,15 @@ func (m *Model) put(c *fsm.Command) fsm.Result {
 		if c.Kind == fsm.ScheduleDocument && m.rules >= 31 && !slices.ContainsFunc(m.spools, owns) {
 			return refuse(fsm.CodeSpoolNotFound)
 		}
-		if len(m.documentsOf(c.Kind)) >= 1_000 {
-			return fsm.Result{Code: fsm.CodeDocumentLimit, Max: 1_000}
+		limit := 1_000
+		if i := slices.IndexFunc(m.spools, owns); c.Kind == fsm.ScheduleDocument && m.rules >= 34 {
+			limit = 100_000
+			if quota := m.spools[i].caps.MaxSchedules; quota > 0 && m.schedulesIn(m.spools[i]) >= quota {
+				return fsm.Result{Code: fsm.CodeDocumentLimit, Cap: fsm.CapSchedules, Max: quota}
+			}
+		}
+		if len(m.documentsOf(c.Kind)) >= limit {
+			return fsm.Result{Code: fsm.CodeDocumentLimit, Max: uint64(limit)}
 		}
 		d = &document{kind: c.Kind, name: c.Name}
 		m.documents = append(m.documents, d)
@@ -309,7 +317,7 @@ func (m *Model) readClaim(q fsm.Query) (a fsm.Answer) {
 func (m *Model) Documents(q fsm.Query) fsm.Answer {
 	a := fsm.Answer{Revision: m.revision}
 	for _, d := range m.documentsOf(q.Document) {
-		if d.name <= q.After {
+		if d.name <= q.After || d.kind == fsm.ScheduleDocument && q.Tenant != "" && d.tenant() != q.Tenant {
 			continue
 		}
 		info := d.info()
@@ -333,4 +341,21 @@ func (d *document) info() fsm.DocumentInfo {
 		info.LastTick = int64(d.marks[0].next - 1)
 	}
 	return info
+}
+
+// tenant returns the tenant of a schedule's messages.
+func (d *document) tenant() string {
+	var members map[string]any
+	_ = json.Unmarshal([]byte(d.text), &members) // Any other text has no tenant.
+	tenant, _ := members["tenant"].(string)
+	return tenant
+}
+
+func (m *Model) schedulesIn(s *spool) (count uint64) {
+	for _, d := range m.documentsOf(fsm.ScheduleDocument) {
+		if strings.HasPrefix(d.name, fsm.ScheduleID(s.name, "")) {
+			count++
+		}
+	}
+	return count
 }

@@ -25,9 +25,9 @@ func (m *Model) Read(q fsm.Query) fsm.Answer {
 	case m.spool == nil:
 		return fsm.Answer{Code: fsm.CodeSpoolNotFound}
 	case q.Kind == fsm.QuerySpool && m.rules >= 31:
-		return fsm.Answer{Spools: []fsm.SpoolInfo{m.spool.info()}, Rules: m.rules}
+		return fsm.Answer{Spools: []fsm.SpoolInfo{m.describeSpool(m.spool)}, Rules: m.rules}
 	case q.Kind == fsm.QuerySpool:
-		return fsm.Answer{Spools: []fsm.SpoolInfo{m.spool.info()}}
+		return fsm.Answer{Spools: []fsm.SpoolInfo{m.describeSpool(m.spool)}}
 	case m.suspended:
 		return fsm.Answer{Code: fsm.CodeSpoolSuspended}
 	}

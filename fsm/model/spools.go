@@ -10,6 +10,17 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
+// limitsSchedules reports whether a command has a spool's quota of schedules.
+func limitsSchedules(c *fsm.Command) bool {
+	switch c.Op {
+	case fsm.OpSetCaps, fsm.OpCreateSpool:
+		return c.Caps.MaxSchedules > 0
+	case fsm.OpUpdateSpool:
+		return c.Caps.MaxSchedules > 0 || c.CapFields&fsm.FieldMaxSchedules != 0
+	}
+	return false
+}
+
 func (m *Model) createSpool(c *fsm.Command) fsm.Result {
 	switch {
 	case !name.MatchString(c.Spool):
@@ -21,12 +32,12 @@ func (m *Model) createSpool(c *fsm.Command) fsm.Result {
 	}
 	m.spool = &spool{name: c.Spool, caps: c.Caps, suspended: c.Suspended}
 	m.spools = append(m.spools, m.spool)
-	info := m.spool.info()
+	info := m.describeSpool(m.spool)
 	return fsm.Result{Spool: &info}
 }
 
 func (m *Model) updateSpool(c *fsm.Command) fsm.Result {
-	if c.CapFields == 0 || c.CapFields > 63 {
+	if c.CapFields == 0 || c.CapFields > 127 {
 		return refuse(fsm.CodeInvalidCommand)
 	}
 	for _, cap := range []struct {
@@ -37,6 +48,7 @@ func (m *Model) updateSpool(c *fsm.Command) fsm.Result {
 		{fsm.FieldMaxDataBytes, &c.Caps.MaxDataBytes, &m.caps.MaxDataBytes},
 		{fsm.FieldMaxDedupKeys, &c.Caps.MaxDedupKeys, &m.caps.MaxDedupKeys},
 		{fsm.FieldMaxQueues, &c.Caps.MaxQueues, &m.caps.MaxQueues},
+		{fsm.FieldMaxSchedules, &c.Caps.MaxSchedules, &m.caps.MaxSchedules},
 	} {
 		if c.CapFields&cap.field != 0 {
 			*cap.to = *cap.from
@@ -50,7 +62,7 @@ func (m *Model) updateSpool(c *fsm.Command) fsm.Result {
 	}
 	here := m.spool
 	m.catchUp()
-	info := here.info()
+	info := m.describeSpool(here)
 	return fsm.Result{Spool: &info}
 }
 
@@ -103,7 +115,7 @@ func (m *Model) Spools(query fsm.Query) fsm.Answer {
 	var a fsm.Answer
 	for _, s := range m.spools {
 		if s.name > query.After && regexp.MustCompile(query.Match).MatchString(s.name) {
-			a.Spools = append(a.Spools, s.info())
+			a.Spools = append(a.Spools, m.describeSpool(s))
 		}
 	}
 	slices.SortFunc(a.Spools, func(a, b fsm.SpoolInfo) int { return cmp.Compare(a.Name, b.Name) })
@@ -111,8 +123,11 @@ func (m *Model) Spools(query fsm.Query) fsm.Answer {
 	return a
 }
 
-func (s *spool) info() fsm.SpoolInfo {
+func (m *Model) describeSpool(s *spool) fsm.SpoolInfo {
 	info := fsm.SpoolInfo{Name: s.name, Caps: s.caps, Suspended: s.suspended, Queues: uint64(len(s.queues))}
+	if m.rules >= 34 {
+		info.Schedules = m.schedulesIn(s)
+	}
 	for _, q := range s.keyHolders() {
 		info.DedupKeys += uint64(len(q.claims))
 		for _, msg := range q.messages {

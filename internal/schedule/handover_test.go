@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"testing"
 	"time"
+
+	"github.com/spoolraft/spoolraft/fsm"
 )
 
 func (r *rig) get() *Schedule {
@@ -30,7 +32,7 @@ func TestADroppedTickStaysDropped(t *testing.T) {
 		}
 		mayElect(0)
 		r.writesNothing(func() { r.at(4100) })
-		r.wantMetric(r.runner.ticks.WithLabelValues("default", "s", "dropped"), 1-elections&1)
+		r.wantMetric("dropped", 1-elections&1)
 		d.Missed = "all"
 		r.put("s", d)
 		if changed := r.get().ChangedAtMs; changed != r.nowMs() {
@@ -56,12 +58,14 @@ func TestADropInTheFutureSilencesNoLaterLeader(t *testing.T) {
 }
 
 // electWithOffset makes a node the leader whose rules give the schedule's zone another offset.
-func (r *rig) electWithOffset(offset int64) *entry {
+func (r *rig) electWithOffset(offset int64) *Schedule {
 	r.elect()
-	r.runner.reload()
-	e := r.runner.entries[r.get().id]
-	e.clock.zone = time.FixedZone("Nowhere", int(offset))
-	return e
+	r.runner.load = func(d *fsm.DocumentInfo, index uint64) *Schedule {
+		s := load(d, index)
+		s.clock.zone = time.FixedZone("Nowhere", int(offset))
+		return s
+	}
+	return r.runner.load(&r.Schedules(fsm.Query{Kind: fsm.QueryDocument, Name: r.get().id})[0], 0)
 }
 
 func TestOtherZoneRulesRepeatNoTick(t *testing.T) {

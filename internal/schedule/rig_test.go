@@ -6,9 +6,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/prometheus/client_golang/prometheus"
-	dto "github.com/prometheus/client_model/go"
-
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
@@ -29,6 +26,9 @@ type rig struct {
 	store   Store
 	runner  *Runner
 	stored  []int64 // the stored ticks, relative to start
+
+	changes       []fsm.ScheduleChange
+	documentsRead int
 
 	meanwhile func()                            // runs once, just before the next log entry
 	network   func([]fsm.Command) []fsm.Outcome // carries the runner's commands
@@ -56,6 +56,7 @@ func (r *rig) apply(cs []fsm.Command) (outs []fsm.Outcome) {
 			r.stored = append(r.stored, int64(cs[i].Offset)-start)
 		}
 	}
+	r.changes = append(r.changes, r.m.ScheduleChanges()...)
 	return outs
 }
 
@@ -68,11 +69,23 @@ func (r *rig) Do(_ context.Context, c *fsm.Command) (fsm.Result, error) {
 }
 
 func (r *rig) Read(_ context.Context, q fsm.Query) (fsm.Answer, error) {
-	return r.m.Read(r.nowMs(), q), nil
+	a := r.m.Read(r.nowMs(), q)
+	r.documentsRead += len(a.Documents)
+	return a, nil
 }
 
-func (r *rig) Documents(kind fsm.DocumentKind) ([]fsm.DocumentInfo, <-chan struct{}) {
-	return r.m.Read(r.nowMs(), fsm.Query{Kind: fsm.QueryDocuments, Document: kind, Limit: fsm.MaxDocuments}).Documents, nil
+func (r *rig) Schedules(q fsm.Query) []fsm.DocumentInfo {
+	q.Document = fsm.ScheduleDocument
+	a, _ := r.Read(r.t.Context(), q)
+	return a.Documents
+}
+
+func (r *rig) ScheduleCounts() map[string]int { return r.m.ScheduleCounts() }
+
+func (r *rig) TakeScheduleChanges() ([]fsm.ScheduleChange, bool) {
+	changes := r.changes
+	r.changes = nil
+	return changes, true
 }
 
 func (r *rig) Rejection(_ context.Context, _ uint64, c fsm.Command) fsm.Result {
@@ -105,12 +118,16 @@ func (r *rig) pause(paused bool) {
 	must(r.t, err)
 }
 
+func (r *rig) work() {
+	for r.runner.round(r.t.Context()) {
+	}
+}
+
 // at lets the runner finish its work at a time, and checks the ticks that were stored since the last call.
 func (r *rig) at(elapsed int64, want ...int64) {
 	r.t.Helper()
 	r.elapsed = elapsed
-	for r.runner.round(r.t.Context()) {
-	}
+	r.work()
 	if !slices.Equal(r.stored, want) {
 		r.t.Fatalf("at %d, the stored ticks are %v, want %v", elapsed, r.stored, want)
 	}
@@ -125,12 +142,20 @@ func (r *rig) writesNothing(f func()) {
 	}
 }
 
-func (r *rig) wantMetric(m prometheus.Metric, want int) {
+// total returns the ticks with an outcome that the runner reports.
+func (r *rig) total(outcome string) (n int) {
+	for _, s := range r.runner.metrics.sample() {
+		n += int(map[string]int64{"sent": s.sent, "dropped": s.dropped}[outcome])
+	}
+	return n
+}
+
+// wantMetric checks whether the schedule "s" is blocked, or its ticks that were sent or dropped.
+func (r *rig) wantMetric(name string, want int) {
 	r.t.Helper()
-	var got dto.Metric
-	must(r.t, m.Write(&got))
-	if int(got.GetCounter().GetValue()+got.GetGauge().GetValue()) != want {
-		r.t.Errorf("got %v, want %d", &got, want)
+	s := r.runner.metrics.sample()[labels{fsm.DefaultSpool, "s"}]
+	if got := map[string]int{"sent": int(s.sent), "dropped": int(s.dropped), "blocked": int(s.blocked)}[name]; got != want {
+		r.t.Errorf("%s is %d, want %d", name, got, want)
 	}
 }
 

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/internal/sleep"
 	"github.com/spoolraft/spoolraft/internal/zones"
@@ -16,19 +14,28 @@ import (
 
 const (
 	graceSeconds = 60 // a tick that is at most this late is always sent
-	checkSeconds = 10 // how often an idle schedule is checked for being blocked
 
-	// A round proposes one tick of every due schedule. Further ticks must fit the schedule's share of the
-	// first two limits.
-	roundTicks = 4000
-	roundBytes = 4 << 20
-	chainTicks = 100 // of one schedule, because all that follow a rejected tick are wasted
+	// A round visits at most roundVisits schedules, and proposes one tick of each that is due. Further ticks must fit
+	// the schedule's share of the next two limits.
+	roundVisits = 1000
+	roundTicks  = 4000
+	roundBytes  = 4 << 20
+	chainTicks  = 100 // of one schedule, because all that follow a rejected tick are wasted
+
+	patrolPerSecond  = 100  // how many idle schedules are checked for being blocked
+	retriesPerSecond = 5000 // how many blocked schedules are checked again
 )
 
 // Node is the part of a cluster member that a [Runner] needs.
 type Node interface {
 	DryRunner
-	Documents(kind fsm.DocumentKind) ([]fsm.DocumentInfo, <-chan struct{})
+	// Schedules serves a query for the documents of schedules from the node's own state.
+	Schedules(q fsm.Query) []fsm.DocumentInfo
+	// ScheduleCounts returns the number of schedules in each spool.
+	ScheduleCounts() map[string]int
+	// TakeScheduleChanges returns the changes that the node has committed as the leader since the last call, and whether
+	// there were no others.
+	TakeScheduleChanges() (changes []fsm.ScheduleChange, complete bool)
 	DoAll(ctx context.Context, cs []fsm.Command) []fsm.Outcome
 	// LeaderTimeMs returns the time on which the clocks agree, and whether this node leads and trusts that time.
 	LeaderTimeMs() (int64, bool)
@@ -36,48 +43,25 @@ type Node interface {
 
 // Runner sends the ticks of all schedules while its node leads.
 type Runner struct {
-	node     Node
-	logger   *slog.Logger
-	ticks    *prometheus.CounterVec
-	blocked  *prometheus.GaugeVec
-	lastTick *prometheus.GaugeVec
-	entries  map[string]*entry // by the schedule's id
-}
+	node    Node
+	logger  *slog.Logger
+	metrics *metrics
+	load    func(*fsm.DocumentInfo, uint64) *Schedule // tests give it other zone rules
 
-// entry is a schedule with what this node remembers about it. None of that is needed for correctness.
-type entry struct {
-	*Schedule
-	wake    int64  // the schedule needs no attention before this time
-	dropped int64  // the last tick that was counted as dropped
-	cause   string // why the schedule is blocked
+	agenda    *agenda // nil while the node does not lead
+	lastRound int64
+	patrolled string // the id of the schedule at which the patrol has arrived
 }
 
 // NewRunner returns a runner that has not started.
 func NewRunner(node Node, logger *slog.Logger) *Runner {
 	return &Runner{
-		node: node, logger: logger,
-		ticks: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "spoolraft_schedule_ticks_total", Help: "Ticks that this node sent or dropped while it led.",
-		}, []string{"spool", "schedule", "outcome"}),
-		blocked: prometheus.NewGaugeVec(prometheus.GaugeOpts{
-			Name: "spoolraft_schedule_blocked", Help: "1 if this node leads and the schedule cannot store its message.",
-		}, []string{"spool", "schedule"}),
-		lastTick: prometheus.NewGaugeVec(prometheus.GaugeOpts{
-			Name: "spoolraft_schedule_last_tick_timestamp_seconds", Help: "The Unix time of the last tick that was stored, or 0 before the first.",
-		}, []string{"spool", "schedule"}),
+		node: node, logger: logger, load: load,
+		metrics: &metrics{node: node, ticks: map[labels]tally{}, blocked: map[string]blockage{}},
 	}
 }
 
-// Collectors returns the runner's metrics.
-func (r *Runner) Collectors() []prometheus.Collector {
-	rules := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "spoolraft_time_zone_rules_info", Help: "Always 1. The label names the release of the time zone database that this node uses.",
-		ConstLabels: prometheus.Labels{"version": zones.Current().Version},
-	}, func() float64 { return 1 })
-	return []prometheus.Collector{r.ticks, r.blocked, r.lastTick, rules}
-}
-
-// Run runs a round at each whole second, until ctx ends.
+// Run runs a round at each whole second, and further ones while work remains, until ctx ends.
 func (r *Runner) Run(ctx context.Context) {
 	if rules := zones.Current(); rules.Ignored != "" {
 		r.logger.Warn("ZONEINFO names no readable directory or zip archive of time zones, so other rules apply", "path", rules.Ignored, "rules", rules.Origin, "version", rules.Version)
@@ -90,134 +74,183 @@ func (r *Runner) Run(ctx context.Context) {
 	}
 }
 
-// round proposes ticks that are due. It reports whether it stored any, in which case more may be due.
-func (r *Runner) round(ctx context.Context) (stored bool) {
+// round visits the schedules that have waited longest. It reports whether another round should follow at once.
+func (r *Runner) round(ctx context.Context) (more bool) {
 	nowMs, leads := r.node.LeaderTimeMs()
 	now := nowMs / 1000
-	r.reload()
-	var due []*entry
-	var drops []fsm.Command
-	for _, e := range r.entries {
-		if setBack := e.wake > now+checkSeconds; setBack {
-			e.wake = now
-		}
-		switch {
-		case !leads || e.Paused:
-			e.wake, e.dropped = 0, e.Dropped
-			r.setCause(e, "")
-		case now >= e.wake && r.check(ctx, e, now):
-			due = append(due, e)
-		case e.hasUnrecordedDrop():
-			drops = append(drops, e.recordDrop(e.dropped))
-		}
+	changes, complete := r.node.TakeScheduleChanges()
+	r.metrics.chooseNamed()
+	for i := range changes {
+		r.countDrops(&changes[i], now)
 	}
-	if len(drops) > 0 {
-		defer r.node.DoAll(ctx, drops) // The ticks go first. A later round repeats any of these that fails.
+	if setBack := now < r.lastRound-1; !leads || !complete || setBack {
+		r.agenda = nil
+		r.metrics.clearBlocked()
 	}
-	if len(due) == 0 {
+	if !leads {
 		return false
 	}
-	slices.SortFunc(due, func(a, b *entry) int {
-		return cmp.Or(cmp.Compare(a.LastTick, b.LastTick), cmp.Compare(a.id, b.id))
-	})
-	var commands []fsm.Command
-	var owners []*entry
-	for _, e := range due {
-		for _, c := range e.commands(now, len(due)) {
-			commands, owners = append(commands, c), append(owners, e)
+	r.plan(changes, now)
+	r.lastRound = now
+
+	due, drops := r.visitDue(ctx, now)
+	recorded := r.recordDrops(ctx, drops)
+	r.send(ctx, append(due, recorded...), now)
+	_, more = r.agenda.firstDue(now)
+	return more || len(recorded) > 0
+}
+
+// countDrops reports the ticks that a change has dropped. A deletion drops all that were due.
+func (r *Runner) countDrops(change *fsm.ScheduleChange, now int64) {
+	if isNew := change.Was.Version == 0; isNew {
+		return
+	}
+	was := r.load(&change.Was, 0)
+	if isDeleted := change.Is.Version == 0; isDeleted {
+		r.metrics.forget(was)
+		if count := was.countUnsent(min(now, change.AtMs/1000)); count > 0 {
+			r.metrics.count(labels{spool: was.Spool}, 0, count)
+			r.logger.Warn("a schedule was deleted with unsent ticks", "spool", was.Spool, "schedule", was.Name, "count", count, "first", formatTick(was.firstUnsent()))
 		}
+		return
+	}
+	if is := r.load(&change.Is, 0); is.DroppedCount > was.DroppedCount {
+		count := is.DroppedCount - was.DroppedCount
+		r.metrics.count(labels{is.Spool, is.Name}, 0, count)
+		r.logger.Warn("a schedule dropped missed ticks", "spool", is.Spool, "schedule", is.Name, "missed", is.Missed,
+			"count", count, "first", formatTick(was.firstUnsent()), "last", formatTick(is.Dropped))
+	}
+}
+
+// plan brings the agenda up to date. A new leader visits every schedule once.
+func (r *Runner) plan(changes []fsm.ScheduleChange, now int64) {
+	if r.agenda == nil {
+		r.agenda = newAgenda()
+		for last := r.advancePage("", roundVisits, now); last != ""; {
+			last = r.advancePage(last, roundVisits, now)
+		}
+	}
+	for i := range changes {
+		r.agenda.advance(changes[i].ID, now)
+	}
+	if now != r.lastRound {
+		r.patrolled = r.advancePage(r.patrolled, patrolPerSecond, now)
+	}
+}
+
+// advancePage plans a visit of the schedules that follow an id. It returns the last one's id, or "" at the end.
+func (r *Runner) advancePage(after string, limit int, now int64) (last string) {
+	page := r.node.Schedules(fsm.Query{Kind: fsm.QueryDocuments, After: after, Limit: limit})
+	for i := range page {
+		r.agenda.advance(page[i].Name, now)
+	}
+	if len(page) < limit {
+		return ""
+	}
+	return page[limit-1].Name
+}
+
+// visitDue reads the schedules of one round, and plans their next visits. It returns those that can store a due tick, and
+// those that must first record a drop.
+func (r *Runner) visitDue(ctx context.Context, now int64) (due, drops []*Schedule) {
+	for visits, bytes := 0, 0; visits < roundVisits && bytes < roundBytes; visits++ {
+		id, ok := r.agenda.firstDue(now)
+		if !ok {
+			break
+		}
+		found := r.node.Schedules(fsm.Query{Kind: fsm.QueryDocument, Name: id})
+		if len(found) == 0 {
+			r.agenda.set(id, never)
+			continue
+		}
+		bytes += len(found[0].Document)
+		s := r.load(&found[0], 0)
+		if cause := s.Blocked(ctx, r.node, now); cause != "" {
+			r.block(s, cause, now)
+			continue
+		}
+		if s.Paused {
+			r.rest(s, never)
+			continue
+		}
+		r.agenda.set(id, now+1) // If a proposal fails, the state then tells what happened.
+		switch after, first := s.afterDrops(now), s.firstUnsent(); {
+		case after.Dropped != s.Dropped || after.DroppedCount != s.DroppedCount:
+			drops = append(drops, after)
+		case first <= now: // The leader can reject a message that passed the dry run, so it stays blocked until it stores one.
+			due = append(due, s)
+		default:
+			r.rest(s, first)
+		}
+	}
+	return due, drops
+}
+
+// rest notes that a schedule is not blocked, and needs no visit before the given time.
+func (r *Runner) rest(s *Schedule, until int64) {
+	r.metrics.setCause(s, "")
+	r.agenda.set(s.id, until)
+}
+
+func (r *Runner) block(s *Schedule, cause string, now int64) {
+	changed := r.metrics.setCause(s, cause)
+	blocked := r.metrics.countBlocked()
+	if changed && blocked <= maxNamed {
+		r.logger.Warn("a schedule is blocked", "spool", s.Spool, "schedule", s.Name, "cause", cause)
+	}
+	r.agenda.set(s.id, now+1+int64(blocked/retriesPerSecond))
+}
+
+// recordDrops stores the documents of schedules that have dropped ticks, and returns those for which that succeeded.
+func (r *Runner) recordDrops(ctx context.Context, all []*Schedule) (recorded []*Schedule) {
+	if len(all) == 0 {
+		return nil
+	}
+	commands := make([]fsm.Command, len(all))
+	for i, s := range all {
+		commands[i] = s.recordDrops()
 	}
 	for i, out := range r.node.DoAll(ctx, commands) {
-		switch e := owners[i]; {
-		case out.Err != nil: // A later round learns from the position whether the tick was stored.
+		if out.Err == nil && out.Result.Code == fsm.CodeOK {
+			all[i].version = out.Result.Version
+			recorded = append(recorded, all[i])
+		}
+	}
+	return recorded
+}
+
+// send proposes the due ticks of the schedules together, those with the oldest positions first.
+func (r *Runner) send(ctx context.Context, due []*Schedule, now int64) {
+	slices.SortStableFunc(due, func(a, b *Schedule) int { return cmp.Compare(a.LastTick, b.LastTick) })
+	commands := make([]fsm.Command, 0, len(due))
+	var owners []*Schedule
+	var ticks []int64
+	for _, s := range due {
+		for _, c := range s.commands(now, len(due)) {
+			commands = append(commands, c)
+			owners = append(owners, s)
+			ticks = append(ticks, int64(c.Offset))
+		}
+	}
+	if len(commands) == 0 {
+		return
+	}
+	for i, out := range r.node.DoAll(ctx, commands) {
+		switch s := owners[i]; {
+		case out.Err != nil:
 		case out.Result.Code == fsm.CodeOK && out.Result.ID != fsm.MessageID{}:
-			r.ticks.WithLabelValues(e.Spool, e.Name, "sent").Inc()
-			r.setCause(e, "")
-			stored = true
-		case e.reason(out.Result) != "":
-			r.setCause(e, e.reason(out.Result))
-			e.wake = now + 1
+			r.metrics.count(labels{s.Spool, s.Name}, 1, 0)
+			r.rest(s, s.next(ticks[i]))
+		case s.reason(out.Result) != "":
+			r.block(s, s.reason(out.Result), now)
 		}
 	}
-	return stored
-}
-
-// reload brings the entries and their metric series up to date with the node's state.
-func (r *Runner) reload() {
-	documents, _ := r.node.Documents(fsm.ScheduleDocument)
-	old := r.entries
-	r.entries = make(map[string]*entry, len(documents))
-	for i := range documents {
-		d := &documents[i]
-		e := old[d.Name]
-		if e == nil {
-			e = &entry{Schedule: load(d, 0)}
-			e.dropped = e.Dropped
-			r.ticks.WithLabelValues(e.Spool, e.Name, "sent")
-			r.ticks.WithLabelValues(e.Spool, e.Name, "dropped")
-			r.blocked.WithLabelValues(e.Spool, e.Name)
-		} else if e.version != d.Version {
-			e.Schedule, e.wake = load(d, 0), 0
-			e.dropped = max(e.dropped, e.Dropped)
-		}
-		e.LastTick, r.entries[d.Name] = d.LastTick, e
-		r.lastTick.WithLabelValues(e.Spool, e.Name).Set(float64(e.LastTick))
-		delete(old, d.Name)
-	}
-	for _, e := range old {
-		r.ticks.DeleteLabelValues(e.Spool, e.Name, "sent")
-		r.ticks.DeleteLabelValues(e.Spool, e.Name, "dropped")
-		r.blocked.DeleteLabelValues(e.Spool, e.Name)
-		r.lastTick.DeleteLabelValues(e.Spool, e.Name)
-	}
-}
-
-// check reports whether a schedule has a tick to send and can store it. It drops the missed ticks that the
-// schedule's policy does not keep.
-func (r *Runner) check(ctx context.Context, e *entry, now int64) bool {
-	if cause := e.Blocked(ctx, r.node, now); cause != "" {
-		r.setCause(e, cause)
-		e.wake = now + 1
-		return false
-	}
-	e.dropped = e.droppedAsOf(e.dropped, now)
-	if count, last := e.clock.drop(max(e.position(), e.doneThrough(e.dropped)), now-graceSeconds-1, keptTicks[e.Missed]); count > 0 {
-		r.logger.Warn("a schedule dropped missed ticks", "spool", e.Spool, "schedule", e.Name, "missed", e.Missed,
-			"count", count, "first", formatTick(e.firstUnsent(now)), "last", formatTick(last))
-		r.ticks.WithLabelValues(e.Spool, e.Name, "dropped").Add(float64(count))
-		e.dropped = last
-	}
-	// The leader can reject a message that passed the dry run, so a due schedule is blocked until it stores one.
-	if e.wake = min(e.firstUnsent(now), now+checkSeconds); e.wake > now {
-		r.setCause(e, "")
-	}
-	return e.wake <= now
-}
-
-func (r *Runner) setCause(e *entry, cause string) {
-	if cause == e.cause {
-		return
-	}
-	gauge := r.blocked.WithLabelValues(e.Spool, e.Name)
-	if e.cause = cause; cause == "" {
-		gauge.Set(0)
-		return
-	}
-	gauge.Set(1)
-	r.logger.Warn("a schedule is blocked", "spool", e.Spool, "schedule", e.Name, "cause", cause)
-}
-
-func (e *entry) firstUnsent(now int64) int64 { return e.next(e.doneThrough(e.dropped), now) }
-
-// hasUnrecordedDrop reports whether another leader would continue from a different tick.
-func (e *entry) hasUnrecordedDrop() bool {
-	return e.broken == nil && max(e.position(), e.dropped) != max(e.position(), e.Dropped)
 }
 
 // commands returns the commands for the oldest due ticks, in a round that so many schedules share.
-func (e *entry) commands(now int64, shares int) (cs []fsm.Command) {
-	for previous, tick := e.LastTick, e.firstUnsent(now); tick <= now; previous, tick = tick, e.next(tick, now) {
-		cs = append(cs, e.command(previous, tick))
+func (s *Schedule) commands(now int64, shares int) (cs []fsm.Command) {
+	for previous, tick := s.LastTick, s.firstUnsent(); tick <= now; previous, tick = tick, s.next(tick) {
+		cs = append(cs, s.command(previous, tick))
 		if len(cs) >= min(chainTicks, roundTicks/shares, roundBytes/shares/max(1, cs[0].DataBytes())) {
 			break
 		}

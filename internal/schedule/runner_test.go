@@ -20,8 +20,8 @@ func TestMissedTicks(t *testing.T) {
 				want := series(end-(old+recent-1)*minute, end, minute)
 				r.at(end+int64(late), want...)
 				r.at(end + 30)
-				r.wantMetric(r.runner.ticks.WithLabelValues("default", "s", "sent"), len(want))
-				r.wantMetric(r.runner.ticks.WithLabelValues("default", "s", "dropped"), 2000-len(want))
+				r.wantMetric("sent", len(want))
+				r.wantMetric("dropped", 2000-len(want))
 			}
 		}
 	}
@@ -47,33 +47,32 @@ func TestChangesSendNothingForThePast(t *testing.T) {
 	r.at(80, 80)
 }
 
-func TestRetimingKeepsTheDueTicksOfBothTimings(t *testing.T) {
+func TestRetimingKeepsTheDueTicks(t *testing.T) {
 	r := newRig(t)
 	retime := func(elapsed int64, seconds uint32) { r.elapsed = elapsed; r.put("s", every(seconds)) }
 	retime(1, 10)
 	retime(45, 4)
 	r.writesNothing(func() { retime(46, 4) })
-	r.at(48, 20, 40, 48)
+	r.at(48, 10, 20, 30, 40, 48)
 
 	retime(61, 10) // Nodes with the old and the new file start together.
 	retime(62, 4)
-	r.at(62, 60)
+	r.at(62, 52, 56, 60)
 
-	retime(200, 10)
-	r.at(200, 140, 160, 180, 200)
-
+	r.elapsed = 65
 	r.pause(true)
-	retime(225, 4)
+	retime(225, 10)
+	r.at(226)
 	r.pause(false)
-	r.at(228, 228)
+	r.at(230, 64, 230)
 }
 
 func TestARejectionAfterTheDryRunKeepsTheAlertPending(t *testing.T) {
 	r := newRig(t)
 	r.put("s", every(10))
-	blocked, want := r.runner.blocked.WithLabelValues("default", "s"), 0
+	want := 0
 	r.network = func([]fsm.Command) []fsm.Outcome {
-		r.wantMetric(blocked, want)
+		r.wantMetric("blocked", want)
 		want = 1
 		return []fsm.Outcome{{Result: fsm.Result{Code: fsm.CodeSpoolFull}}}
 	}
@@ -81,13 +80,15 @@ func TestARejectionAfterTheDryRunKeepsTheAlertPending(t *testing.T) {
 	r.at(11)
 	r.network = r.apply
 	r.at(12, 10)
-	r.wantMetric(blocked, 0)
+	r.wantMetric("blocked", 0)
 }
 
 func TestAChangeFencesTheTickInFlight(t *testing.T) {
 	for _, change := range []func(*rig){
 		func(r *rig) { r.pause(true) },
-		func(r *rig) { r.put("s", every(hour)) },
+		func(r *rig) {
+			r.put("s", Definition{Timing: Timing{EverySeconds: 10}, Missed: "all", Queue: "missing"})
+		},
 		func(r *rig) { must(t, r.store.Delete(t.Context(), "s")); r.put("s", every(10)) },
 		func(r *rig) { r.elapsed = 9 }, // The runner's clock was ahead of log time.
 	} {
@@ -131,32 +132,15 @@ func TestABlockedScheduleKeepsItsPositionAndWritesNothing(t *testing.T) {
 			r.put("s", d)
 			r.ok(x.block...)
 			r.writesNothing(func() { r.at(100); r.at(350) })
-			r.wantMetric(r.runner.blocked.WithLabelValues("default", "s"), 1)
+			r.wantMetric("blocked", 1)
 			s, err := r.store.Get(t.Context(), "s")
 			if must(t, err); !strings.Contains(s.Blocked(t.Context(), r, start), cause) {
 				t.Errorf("the cause is %q", s.Blocked(t.Context(), r, start))
 			}
 			r.ok(x.fix...)
 			r.at(351, 100, 200, 300)
-			r.wantMetric(r.runner.blocked.WithLabelValues("default", "s"), 0)
+			r.wantMetric("blocked", 0)
 		})
-	}
-}
-
-func TestAThousandSchedulesShareOneRound(t *testing.T) {
-	r := newRig(t)
-	for i := range fsm.MaxDocuments {
-		r.put(fmt.Sprint(i), every(hour))
-	}
-	if _, _, err := r.store.Put(t.Context(), "more", every(hour)); err == nil || !strings.Contains(err.Error(), "limit of 1000") {
-		t.Errorf("one more: %v", err)
-	}
-	r.ok(fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.ChannelDocument, Name: "channels-have-their-own-limit"})
-	r.writesNothing(func() { r.at(1); r.elect(); r.at(hour - 1) })
-	before := r.m.AppliedIndex()
-	r.at(hour, slices.Repeat([]int64{hour}, fsm.MaxDocuments)...)
-	if rounds := r.m.AppliedIndex() - before; rounds != 1 {
-		t.Errorf("the ticks took %d rounds", rounds)
 	}
 }
 
@@ -193,14 +177,14 @@ func TestClocksThatAreSetBackRepeatNoTick(t *testing.T) {
 	r.put("s", d)
 	r.at(ahead, ahead)
 	r.at(5)
-	r.wantMetric(r.runner.blocked.WithLabelValues("default", "s"), 1)
+	r.wantMetric("blocked", 1)
 	r.pause(true)
 	r.pause(false)
 	r.put("s", every(5*minute))
 	r.at(10 * minute)
 	r.at(ahead)
 	r.at(ahead+5*minute, ahead+5*minute)
-	r.wantMetric(r.runner.blocked.WithLabelValues("default", "s"), 0)
+	r.wantMetric("blocked", 0)
 }
 
 func TestANewScheduleFollowsClocksThatWereSetBack(t *testing.T) {

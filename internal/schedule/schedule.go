@@ -39,6 +39,8 @@ func (m Missed) Valid() bool {
 // Definition is what a user declares. Its JSON form is replicated, so a new field needs a new log version.
 type Definition struct {
 	Timing
+	StartAt      time.Time         `json:"startAt,omitzero"` // no tick is earlier, and an interval counts from it
+	EndAt        time.Time         `json:"endAt,omitzero"`   // every tick is earlier
 	Missed       Missed            `json:"missed"`
 	Queue        string            `json:"queue,omitempty"`
 	Topic        string            `json:"topic,omitempty"`
@@ -48,6 +50,14 @@ type Definition struct {
 	Tenant       string            `json:"tenant,omitempty"`
 	DelaySeconds uint32            `json:"delaySeconds,omitempty"`
 	Priority     uint8             `json:"priority,omitempty"`
+}
+
+// needs returns the log version from which all nodes understand the definition, or 0.
+func (d *Definition) needs() fsm.Version {
+	if d.StartAt.IsZero() && d.EndAt.IsZero() {
+		return 0
+	}
+	return fsm.ManySchedules
 }
 
 // Envelope returns the attributes, group and tenant of a tick's message.
@@ -68,21 +78,16 @@ type document struct {
 	Spool string `json:"spool"`
 	Definition
 	Paused bool `json:"paused,omitempty"`
-	// SinceMs is when the schedule was created, retimed or resumed. A stored 0 stands for the time at which
-	// the document was stored.
+	// SinceMs is when the current timing began to apply. A stored 0 stands for the time at which the document was stored.
 	SinceMs int64 `json:"sinceMs,omitempty"`
-	// Former is the timing that ended at SinceMs, if the schedule was retimed then.
-	Former formerTiming `json:"former,omitzero"`
+	// RanThrough ends the local times that had passed in the schedule's former zone.
+	RanThrough int64 `json:"ranThrough,omitempty"`
+	// Owed lists the ticks that were due and unsent at SinceMs, oldest first. They may have been sent since.
+	Owed []int64 `json:"owed,omitempty"`
 
-	// A runner writes these two fields.
-
-	Dropped    int64 `json:"dropped,omitempty"`    // the last dropped tick that no stored one followed at once
-	EditedAtMs int64 `json:"editedAtMs,omitempty"` // the time of the user's last change, if a runner has written since
-}
-
-type formerTiming struct {
-	Timing
-	SinceMs int64 `json:"sinceMs"`
+	Dropped      int64 `json:"dropped,omitempty"` // the last dropped tick
+	DroppedCount int64 `json:"droppedCount,omitempty"`
+	EditedAtMs   int64 `json:"editedAtMs,omitempty"` // the time of the user's last change, if a runner has written since
 }
 
 func (d document) text() string {
@@ -101,7 +106,6 @@ type Schedule struct {
 	version uint64
 	index   uint64 // the log index at which the schedule was read
 	clock   clock
-	former  clock // zero unless this node can compute the former timing
 	broken  error // why this node cannot run the schedule, such as a zone that only a later release knows
 }
 
@@ -109,7 +113,6 @@ func load(d *fsm.DocumentInfo, index uint64) *Schedule {
 	s := &Schedule{ChangedAtMs: d.ChangedAtMs, LastTick: d.LastTick, id: d.Name, version: d.Version, index: index}
 	if s.broken = json.Unmarshal([]byte(d.Document), &s.document); s.broken == nil {
 		s.clock, s.broken = s.compile()
-		s.former, _ = s.Former.compile()
 	}
 	s.Name, s.SinceMs = strings.TrimPrefix(d.Name, fsm.ScheduleID(s.Spool, "")), cmp.Or(s.SinceMs, d.ChangedAtMs)
 	s.ChangedAtMs = cmp.Or(s.EditedAtMs, s.ChangedAtMs)
@@ -121,57 +124,11 @@ func Unsaved(d Definition) *Schedule {
 	return load(&fsm.DocumentInfo{Document: document{Definition: d}.text()}, 0)
 }
 
-// position returns the time after which the unsent ticks of the current timing begin.
-func (s *Schedule) position() int64 { return max(s.SinceMs/1000, s.LastTick) }
-
-// doneThrough returns the time up to which no tick may be sent, given the last dropped one.
-func (s *Schedule) doneThrough(dropped int64) int64 {
-	last := max(s.LastTick, dropped)
-	if ofThisTiming := last > s.SinceMs/1000; ofThisTiming {
-		return max(last, s.clock.counterpart(last))
-	}
-	return last
-}
-
-// droppedAsOf corrects the last dropped tick after the clocks were set back, so that the coming ticks are sent.
-func (s *Schedule) droppedAsOf(dropped, now int64) int64 {
-	if dropped > now {
-		_, dropped = s.clock.drop(s.position(), now-graceSeconds-1, 0)
-	}
-	return dropped
-}
-
-// recordDrop returns the command that tells later leaders about the last dropped tick.
-func (s *Schedule) recordDrop(tick int64) fsm.Command {
+// recordDrops returns the command that stores the document after the runner has dropped ticks.
+func (s *Schedule) recordDrops() fsm.Command {
 	doc := s.document
-	doc.Dropped, doc.EditedAtMs = tick, s.ChangedAtMs
+	doc.EditedAtMs = s.ChangedAtMs
 	return fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.ScheduleDocument, Name: s.id, Version: s.version, Payload: doc.text()}
-}
-
-// next returns the first tick to send after the given one. That includes a recent tick from before a change of
-// the timing, if both timings have it.
-func (s *Schedule) next(after, now int64) int64 {
-	since := s.SinceMs / 1000
-	if from := max(after, s.Former.SinceMs/1000, now-graceSeconds-1); s.former != (clock{}) && from < since {
-		for tick := s.clock.next(from); tick <= since; tick = s.clock.next(tick) {
-			if s.former.ticksAt(tick) {
-				return tick
-			}
-		}
-	}
-	return s.clock.next(max(after, since))
-}
-
-// NextTicks returns the first ticks after now. A paused schedule has none.
-func (s *Schedule) NextTicks(now int64, count int) (ticks []int64) {
-	if s.Paused || s.broken != nil {
-		return nil
-	}
-	for tick := max(now, s.position(), s.doneThrough(s.droppedAsOf(s.Dropped, now))); len(ticks) < count; {
-		tick = s.clock.next(tick)
-		ticks = append(ticks, tick)
-	}
-	return ticks
 }
 
 // command returns the command that stores a tick, provided that the last stored one is previous.
@@ -200,15 +157,15 @@ type Holder interface {
 	Held(c *fsm.Command) error
 }
 
-// Blocked returns why the schedule could not store a message now, or "" if it could or is paused.
+// Blocked returns why the schedule could not store a message now, or "" if it could, is paused or has ended.
 func (s *Schedule) Blocked(ctx context.Context, node DryRunner, now int64) string {
 	switch {
-	case s.Paused:
+	case s.Paused, s.Ended():
 		return ""
 	case s.broken != nil:
 		return "this node cannot read the schedule: " + s.broken.Error()
 	case s.awaitsClocks(now):
-		return "the clocks were set back, so the next tick is at " + formatTick(s.clock.next(s.position()))
+		return "the clocks were set back, so the next tick is at " + formatTick(s.firstUnsent())
 	}
 	tick := s.command(0, now)
 	if holder, ok := node.(Holder); ok {
@@ -221,8 +178,9 @@ func (s *Schedule) Blocked(ctx context.Context, node DryRunner, now int64) strin
 
 // awaitsClocks reports whether the schedule passed its coming tick while the clocks were ahead.
 func (s *Schedule) awaitsClocks(now int64) bool {
-	setBack := s.position() > now+graceSeconds // Less than that can be skew, or a stale reading of the time.
-	return setBack && s.clock.next(now) <= s.position()
+	position := max(s.SinceMs/1000, s.LastTick)
+	setBack := position > now+graceSeconds // Less than that can be skew, or a stale reading of the time.
+	return setBack && s.clock.next(now-s.phase())+s.phase() <= position
 }
 
 // reason explains the rejection of a tick's message. It returns "" for any other result.

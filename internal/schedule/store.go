@@ -28,6 +28,9 @@ func (e *RejectedError) Error() string {
 	if full := e.Result.FullNode(); full != nil {
 		return full.String()
 	}
+	if e.Result.Cap == fsm.CapSchedules {
+		return fmt.Sprintf("the spool has reached its quota of %d schedules", e.Result.Max)
+	}
 	if e.Result.Code == fsm.CodeDocumentLimit {
 		return fmt.Sprintf("the cluster has reached its limit of %d schedules", e.Result.Max)
 	}
@@ -53,10 +56,20 @@ func (st Store) Get(ctx context.Context, name string) (*Schedule, error) {
 	}
 }
 
+// Filter selects schedules. An empty field selects all.
+type Filter struct{ Prefix, Tenant string }
+
+// justBefore returns a text that sorts before an id, and after all smaller ones.
+func justBefore(id string) string {
+	last := len(id) - 1
+	return id[:last] + string(id[last]-1) + "~"
+}
+
 // List returns up to limit schedules whose names follow after, and whether there are more.
-func (st Store) List(ctx context.Context, after string, limit int) (page []Schedule, more bool, err error) {
-	prefix := fsm.ScheduleID(st.Spool, "")
-	a, err := st.read(ctx, fsm.Query{Kind: fsm.QueryDocuments, After: prefix + after, Limit: limit + 1, MaxBytes: st.MaxBytes})
+func (st Store) List(ctx context.Context, f Filter, after string, limit int) (page []Schedule, more bool, err error) {
+	prefix := fsm.ScheduleID(st.Spool, f.Prefix)
+	from := max(justBefore(prefix), fsm.ScheduleID(st.Spool, after))
+	a, err := st.read(ctx, fsm.Query{Kind: fsm.QueryDocuments, Tenant: f.Tenant, After: from, Limit: limit + 1, MaxBytes: st.MaxBytes})
 	for i := range a.Documents {
 		if d := &a.Documents[i]; strings.HasPrefix(d.Name, prefix) {
 			page = append(page, *load(d, a.AppliedIndex))
@@ -66,27 +79,18 @@ func (st Store) List(ctx context.Context, after string, limit int) (page []Sched
 	return page[:min(limit, len(page))], len(page) > limit || cutShort, err
 }
 
-// Put creates a schedule, or replaces its definition, which must be valid. A pause stays in effect. The
-// ticks that are due stay due. If the timing changes, only the recent ones that it also has do.
+// Put creates a schedule, or replaces its definition, which must be valid. A pause stays in effect, and the
+// ticks that are due stay due.
 func (st Store) Put(ctx context.Context, name string, d Definition) (s *Schedule, created bool, err error) {
 	return st.change(ctx, name, true, func(doc *document) {
-		if doc.Timing != d.Timing {
-			if doc.Former.Timing != d.Timing { // A change back keeps the shared ticks of both periods.
-				doc.Former.SinceMs = doc.SinceMs
-			}
-			doc.Former.Timing, doc.SinceMs = doc.Timing, 0
-		}
-		doc.Spool, doc.Definition = st.Spool, d
+		doc.Spool = st.Spool
+		doc.Definition = d
 	})
 }
 
-// SetPaused pauses or resumes a schedule. The ticks during a pause are never sent.
+// SetPaused pauses or resumes a schedule. It has no ticks during a pause, and those that were due before wait for its end.
 func (st Store) SetPaused(ctx context.Context, name string, paused bool) (*Schedule, error) {
-	s, _, err := st.change(ctx, name, false, func(doc *document) {
-		if doc.Paused != paused {
-			doc.Paused, doc.SinceMs, doc.Former = paused, 0, formerTiming{}
-		}
-	})
+	s, _, err := st.change(ctx, name, false, func(doc *document) { doc.Paused = paused })
 	return s, err
 }
 
@@ -104,11 +108,12 @@ func (st Store) change(ctx context.Context, name string, create bool, edit func(
 		if edit(&doc); doc.text() == was.text() {
 			return was, false, nil
 		}
-		doc.EditedAtMs = 0
-		if nowMs, setBack := timeOfDayMs(st.Node); setBack && doc.SinceMs == 0 {
-			doc.SinceMs = nowMs // The default is the log time of the change, which is in the future.
+		if nowMs := TimeOfDayMs(st.Node); was.version == 0 {
+			doc = doc.created(nowMs)
+		} else {
+			doc = was.changedTo(doc, nowMs)
 		}
-		err = st.do(ctx, name, fsm.Command{Op: fsm.OpPutDocument, Version: was.version, Payload: doc.text()})
+		err = st.do(ctx, name, fsm.Command{Op: fsm.OpPutDocument, Version: was.version, Payload: doc.text(), Since: doc.needs()})
 		if rejected, ok := errors.AsType[*RejectedError](err); ok && rejected.Result.Code == fsm.CodeVersionConflict {
 			continue
 		}
@@ -122,7 +127,7 @@ func (st Store) change(ctx context.Context, name string, create bool, edit func(
 	}
 }
 
-// Delete removes a schedule. The messages that it has sent stay in their queues.
+// Delete removes a schedule. The messages that it has sent stay in their queues, and its unsent ticks are dropped.
 func (st Store) Delete(ctx context.Context, name string) error {
 	return st.do(ctx, name, fsm.Command{Op: fsm.OpDeleteDocument})
 }

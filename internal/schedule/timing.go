@@ -84,8 +84,7 @@ func (c clock) next(after int64) int64 {
 // computed the past one.
 func (c clock) counterpart(past int64) int64 {
 	const hour = 3600
-	followsLocalTime := c.cron != nil && c.cron.hours != allHours
-	if !followsLocalTime || c.ticksAt(past) {
+	if !c.followsLocalTime() || c.ticksAt(past) {
 		return past
 	}
 	// A stored tick may come from the rules that Go's own LoadLocation chooses.
@@ -104,6 +103,9 @@ func (c clock) counterpart(past int64) int64 {
 	}
 	return best
 }
+
+// followsLocalTime reports whether the clock ticks at certain hours of its zone's day.
+func (c clock) followsLocalTime() bool { return c.cron != nil && c.cron.hours != allHours }
 
 func (c clock) ticksAt(at int64) bool { return c.next(at-1) == at }
 

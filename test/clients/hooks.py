@@ -34,8 +34,8 @@ def valid_subscription(queue: str, body: object) -> object:
 
 
 def with_useful_scopes(body: object) -> object:
-    """No schema says that the scope peek needs another beside it."""
+    """No schema says that the scopes peek and schedule need another beside them."""
     if not isinstance(body, dict) or not isinstance(body.get("scopes"), list):
         return body
-    has_only_peek = body["scopes"] and all(scope == "peek" for scope in body["scopes"])
-    return {**body, "scopes": [*body["scopes"], "read"]} if has_only_peek else body
+    has_only_extras = body["scopes"] and all(scope in ("peek", "schedule") for scope in body["scopes"])
+    return {**body, "scopes": [*body["scopes"], "read"]} if has_only_extras else body

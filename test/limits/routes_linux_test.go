@@ -219,7 +219,7 @@ func fillPath(method, path string) string {
 
 // addParameters gives a request the largest value of each parameter that adds to its cost, and those that it needs.
 func (d document) addParameters(r *request, op operation, tokens http.Header) {
-	values := map[string]string{"handle": "true", "id": "1-1", "mode": "force", "waitSeconds": "0", "leaseSeconds": "1", "match": "q|t|" + strings.Repeat(`\pL`, 330)}
+	values := map[string]string{"handle": "true", "id": "1-1", "mode": "force", "prefix": "s", "waitSeconds": "0", "leaseSeconds": "1", "match": "q|t|" + strings.Repeat(`\pL`, 330)}
 	var query []string
 	for _, p := range op.Parameters {
 		if name, shared := strings.CutPrefix(p.Ref, "#/components/parameters/"); shared {

@@ -4,7 +4,7 @@ import { type ClientOptions, type Config, configure } from "./config.js";
 import type { Inspected } from "./delivery.js";
 import { hasKind, OutcomeUnknownError, requestError } from "./errors.js";
 import type { Fields } from "./link.js";
-import { encode, type MessageOptions } from "./message.js";
+import { encode, encodeTime, type MessageOptions } from "./message.js";
 import { checkMiddleware, type Middleware } from "./middleware.js";
 import { expectStatus, flag, Requests, resource } from "./requests.js";
 import type * as api from "./resources.js";
@@ -56,6 +56,10 @@ export type ScheduleDefinition<Q extends string = string, T = unknown> = Omit<
   ({ cron: string; timeZone?: string; everyMs?: never } | { everyMs: number; cron?: never; timeZone?: never }) &
   ({ queue: Q; topic?: never } | { topic: Q; queue?: never }) & {
     payload?: T;
+    /** No tick is earlier, and `everyMs` counts from it. */
+    startAt?: Date;
+    /** Every tick is earlier. */
+    endAt?: Date;
     /** Which of the ticks that an outage has delayed by over a minute are sent. The default is "latest". */
     missed?: "latest" | "all" | "skip";
   };
@@ -380,6 +384,8 @@ export class Admin<P extends object> {
       "cron",
       "timeZone",
       "everyMs",
+      "startAt",
+      "endAt",
       "queue",
       "topic",
       "missed",
@@ -390,12 +396,13 @@ export class Admin<P extends object> {
       "delayMs",
       "priority",
     );
-    const { cron, timeZone, everyMs, queue, topic, missed, payload = "", ...message } = definition;
+    const { cron, timeZone, everyMs, startAt, endAt, queue, topic, missed, payload = "", ...message } = definition;
     checkMs("everyMs", everyMs);
     if (everyMs && everyMs % 1000 !== 0) throw new TypeError(`everyMs must be a multiple of 1000, but is ${everyMs}.`);
     const { fields, body } = encode({ ...message, payload });
     const timing = { cron, timeZone, everySeconds: everyMs && everyMs / 1000, missed };
-    const all = { ...timing, ...fields, queue, topic, payloadBase64: body.toString("base64") };
+    const period = { startAt: encodeTime("startAt", startAt), endAt: encodeTime("endAt", endAt) };
+    const all = { ...timing, ...period, ...fields, queue, topic, payloadBase64: body.toString("base64") };
     return this.call(resource<api.Schedule>("PUT", this.requests.schedule(name), "state", all), options);
   }
 
@@ -403,15 +410,20 @@ export class Admin<P extends object> {
     return this.call(resource<api.Schedule>("GET", this.requests.schedule(name), "state"), options);
   }
 
-  async listSchedules(options?: CallOptions): Promise<api.Schedule[]> {
-    return this.list(`${this.requests.spool}/schedules`, {}, options);
+  /** Returns the schedules by name: all, or those whose names have a `prefix`, or those of a `tenant`. */
+  async listSchedules(options: CallOptions & { prefix?: string; tenant?: string } = {}): Promise<api.Schedule[]> {
+    checkOptions(options, "prefix", "tenant", "signal");
+    const { prefix, tenant, signal } = options;
+    if ("tenant" in options) checkText("tenant", tenant); // An unset variable must not select every tenant's schedules.
+    const path = prefix || tenant ? "find-schedules" : "schedules";
+    return this.list(`${this.requests.spool}/${path}`, { prefix: prefix || undefined, tenant }, { signal });
   }
 
   async pauseSchedule(name: string, options?: CallOptions): Promise<api.Schedule> {
     return this.call(resource<api.Schedule>("POST", `${this.requests.schedule(name)}/pause`, "state"), options);
   }
 
-  /** Resumes a schedule. The ticks of the pause are not sent. */
+  /** Resumes a schedule. The ticks of the pause are not sent, but those that were due before it are. */
   async resumeSchedule(name: string, options?: CallOptions): Promise<api.Schedule> {
     return this.call(resource<api.Schedule>("POST", `${this.requests.schedule(name)}/resume`, "state"), options);
   }

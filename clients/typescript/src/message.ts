@@ -83,7 +83,7 @@ export function encode(message: Message): Encoded {
     dedupString,
     dedupHash,
     delaySeconds: wholeSeconds(delayMs) || undefined,
-    deliverAt: encodeTime(deliverAt),
+    deliverAt: encodeTime("deliverAt", deliverAt),
     priority: priority || undefined,
     attributes: copy,
     group,
@@ -124,14 +124,14 @@ export function sentAs({ keyed }: Encoded, { id, status }: Success): Sent {
   return { id: String(id), duplicate: keyed && status === 200 };
 }
 
-function encodeTime(deliverAt: Date | undefined): string | undefined {
-  if (deliverAt === undefined) return undefined;
-  if (!types.isDate(deliverAt) || Number.isNaN(deliverAt.getTime())) {
-    throw new TypeError(`deliverAt must be a valid Date, but is ${inspect(deliverAt)}.`);
+export function encodeTime(name: string, time: Date | undefined): string | undefined {
+  if (time === undefined) return undefined;
+  if (!types.isDate(time) || Number.isNaN(time.getTime())) {
+    throw new TypeError(`${name} must be a valid Date, but is ${inspect(time)}.`);
   }
-  const text = deliverAt.toISOString();
+  const text = time.toISOString();
   const yearHasFourDigits = /^\d{4}-/.test(text);
-  if (!yearHasFourDigits) throw new TypeError(`deliverAt is ${text}. Check that the Date was made from milliseconds.`);
+  if (!yearHasFourDigits) throw new TypeError(`${name} is ${text}. Check that the Date was made from milliseconds.`);
   return text;
 }
 

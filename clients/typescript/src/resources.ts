@@ -144,10 +144,17 @@ export interface Topic extends Open {
 export interface Schedule extends Open {
   name: string;
   state: "active" | "paused" | "blocked";
+  /** It is true once the schedule has no tick left before its end. */
+  ended?: boolean;
   /** Why it is blocked. */
   reason?: string;
   /** It is absent if it is 0. */
   priority?: number;
+  tenant?: string;
+  startAt?: string;
+  endAt?: string;
+  /** How many missed ticks it has dropped. It is absent if it is 0. */
+  droppedTicks?: number;
   lastTick?: string;
   nextTicks: string[];
 }

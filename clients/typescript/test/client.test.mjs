@@ -197,6 +197,13 @@ test("schedules", async (t) => {
   assert.match((await client.getSchedule("often")).nextTicks[0], /T17:30:00/);
   await assert.rejects(client.putSchedule("bad", { cron: "@daily", timeZone: "Mars", queue: "q" }), /timeZone/);
   await assert.rejects(client.putSchedule("bad", { everyMs: 60, queue: "q" }), /everyMs/);
+  const period = { startAt: new Date("2100-01-01T00:00:07Z"), endAt: new Date("2100-01-01T00:00:08Z") };
+  const once = await client.putSchedule("once", { ...definition, ...period });
+  assert.deepEqual(once.nextTicks, [period.startAt.toISOString()]);
+  assert.deepEqual(await client.listSchedules({ tenant: "acme" }), [once]);
+  assert.deepEqual(await client.listSchedules({ prefix: "on" }), [once]);
+  await assert.rejects(client.listSchedules({ tenant: undefined }), /tenant/);
+  await client.deleteSchedule("once");
   await client.deleteSchedule("often");
   assert.deepEqual(await client.listSchedules(), []);
 });

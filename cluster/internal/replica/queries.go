@@ -19,7 +19,7 @@ func (r *Replica) Restores() uint64 { return r.restored.Load() }
 func (r *Replica) NextBatch() <-chan struct{} { return r.moved.Wait() }
 
 // DocumentsChanged returns a channel that is closed at the next change of the membership or of a document.
-// A document is a stored piece of configuration, such as a channel or an API key.
+// A document is a stored piece of configuration, such as a channel or an API key. Schedules do not count.
 func (r *Replica) DocumentsChanged() <-chan struct{} { return r.documents.Wait() }
 
 // NowMs returns the log time for a new entry, clamped to the range that the log can hold.

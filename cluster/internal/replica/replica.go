@@ -45,10 +45,11 @@ type Config struct {
 type Replica struct {
 	cfg Config
 
-	mu     sync.RWMutex
-	m      *fsm.Machine
-	copied int64 // see [PayloadMark]
-	failed error // once this is set, no more entries are applied
+	mu        sync.RWMutex
+	m         *fsm.Machine
+	copied    int64 // see [PayloadMark]
+	schedules scheduleChanges
+	failed    error // once this is set, no more entries are applied
 
 	index        atomic.Uint64 // the index of the last applied batch or restored snapshot
 	rules        atomic.Uint32 // the cluster's log version; see [fsm.Machine.Rules]
@@ -59,7 +60,7 @@ type Replica struct {
 
 	toDisk    chan struct{}       // signals that payloads should be moved from memory to disk
 	moved     lifecycle.Broadcast // fired after each batch
-	documents lifecycle.Broadcast // fired when the membership or a stored document (such as a channel or an API key) changes
+	documents lifecycle.Broadcast // fired when the membership or a stored document other than a schedule changes
 
 	// Only Apply uses these fields.
 	batch   fsm.Batch    // a buffer for the decoded commands
@@ -120,7 +121,9 @@ func (r *Replica) Apply(l *raft.Log) any {
 	if l.Index%HashEvery == 0 {
 		r.hashes.add(l.Index, r.m.Hash())
 	}
-	changed, overLimit := r.m.Revision() != revision, r.cfg.Payloads.Swamped(r.m)
+	r.schedules.add(r.m.ScheduleChanges(), responds)
+	onlySchedules := r.m.Revision() == revision+uint64(len(r.m.ScheduleChanges()))
+	overLimit := r.cfg.Payloads.Swamped(r.m)
 	if r.cfg.Payloads.Full(r.m) || r.m.Releasing() {
 		r.wake()
 	}
@@ -133,7 +136,7 @@ func (r *Replica) Apply(l *raft.Log) any {
 	for overLimit && r.spilled(r.cfg.Payloads.Spill(r.Shared())) {
 		overLimit = r.cfg.Payloads.Swamped(r.Shared())
 	}
-	if changed {
+	if !onlySchedules {
 		r.documents.Fire()
 	}
 	a := &Applied{l.Index, l.Term, committed, r.results, expired, r.late}
@@ -222,6 +225,7 @@ func (r *Replica) swap(m *fsm.Machine) error {
 	r.m = m
 	r.m.DeferExpansion()
 	r.restored.Add(1)
+	r.schedules.missed = true
 	r.slewing.note(m.NowMs(), time.Now())
 	r.hashes.clear()
 	r.index.Store(m.AppliedIndex())

@@ -67,7 +67,11 @@ func Decode(d fsm.DocumentInfo) (Document, bool) {
 // document still has that version.
 func (d Document) put(id string, version uint64) *fsm.Command {
 	text, _ := json.Marshal(d) // It cannot fail for strings and numbers.
-	return &fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.APIKeyDocument, Name: id, Version: version, Payload: string(text) + "\n"}
+	c := &fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.APIKeyDocument, Name: id, Version: version, Payload: string(text) + "\n"}
+	if d.Scope()&Schedule != 0 {
+		c.Since = fsm.ManySchedules // An earlier node would reject the key.
+	}
+	return c
 }
 
 // Scope returns the key's scopes as a set, which is empty if this release does not know one of them.
@@ -111,8 +115,8 @@ func ParseRequest(body string) (d Document, err error) {
 	if scopes&Backup != 0 {
 		return d, input.Errorf("Only a key in the nodes' key file can have the scope backup. Create one with spoolraft key create --file")
 	}
-	if scopes.peeksAlone() {
-		return d, input.Errorf("The scope %s", peekNeedsCompany)
+	if lack := scopes.lacksCompany(); lack != "" {
+		return d, input.Errorf("The scope %s", lack)
 	}
 	d.Scopes = Names(scopes)
 	return d, nil
@@ -121,7 +125,7 @@ func ParseRequest(body string) (d Document, err error) {
 func fieldError(name string) error {
 	accepted := map[string]string{
 		"name":   fmt.Sprintf("1 to %d printable ASCII characters without spaces", maxLabelBytes),
-		"scopes": "a list of at least one of " + (AllScopes | Peek).String(),
+		"scopes": "a list of at least one of " + (AllScopes | Peek | Schedule).String(),
 		"spools": fmt.Sprintf("a list of 1 to %d spool names, or omitted to allow all spools", maxSpools),
 	}
 	return input.Errorf("The field %s must be %s", name, accepted[name])

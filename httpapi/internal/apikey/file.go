@@ -26,7 +26,7 @@ type File struct{ current atomic.Pointer[keySet] }
 
 // Reload replaces the keys with those in text, which has one key on each line:
 //
-//	KEY [blocked] [scopes=send,receive,read,peek,admin,backup] [spools=NAME,...] [name=LABEL]
+//	KEY [blocked] [scopes=send,receive,read,peek,schedule,admin,backup] [spools=NAME,...] [name=LABEL]
 //
 // KEY is the key itself, or "sha256:" followed by the key's digest in hexadecimal. A key without scopes
 // has all scopes, and a key without spools may use all spools. Stray text would therefore become a key
@@ -172,10 +172,10 @@ func parseKeyOptions(words []string) (*Key, error) {
 		case name == "scopes":
 			var ok bool
 			if entry.Scopes, ok = scopesOf(strings.Split(value, ",")); !ok {
-				return nil, fmt.Errorf("scopes= must be one or more of %s, separated by commas without spaces", AllScopes|Backup|Peek)
+				return nil, fmt.Errorf("scopes= must be one or more of %s, separated by commas without spaces", AllScopes|Backup|Peek|Schedule)
 			}
-			if entry.Scopes.peeksAlone() {
-				return nil, errors.New("the scope " + peekNeedsCompany)
+			if lack := entry.Scopes.lacksCompany(); lack != "" {
+				return nil, errors.New("the scope " + lack)
 			}
 		case name == "spools":
 			if entry.Spools = strings.Split(value, ","); !validSpools(entry.Spools) {

@@ -28,12 +28,15 @@ const (
 	// Peek permits reading what Read hides: the contents of messages and schedules, and the quotas of spools.
 	Peek
 
-	// AllScopes permits everything. It omits Backup and Peek, which permit nothing more.
+	// Schedule permits managing and reading schedules, which Admin also permits.
+	Schedule
+
+	// AllScopes permits everything. It omits Backup, Peek and Schedule, which permit nothing more.
 	AllScopes = Send | Receive | Read | Admin
 )
 
 // scopeNames[i] is the name of the scope 1<<i.
-var scopeNames = []string{"send", "receive", "read", "admin", "backup", "peek"}
+var scopeNames = []string{"send", "receive", "read", "admin", "backup", "peek", "schedule"}
 
 // String returns the names of the scopes in s, joined by commas.
 func (s Scope) String() string { return strings.Join(Names(s), ",") }
@@ -49,15 +52,31 @@ func Names(s Scope) []string {
 	return names
 }
 
-// peeksAlone reports whether s has Peek without one of [AllScopes]. Such a key could find no message to read, and
-// the API could not describe it, because generated clients expect at least one scope that they know.
-func (s Scope) peeksAlone() bool { return s&Peek != 0 && s&AllScopes == 0 }
+// WithImplied returns s with the scope Schedule if Admin permits that.
+func (s Scope) WithImplied() Scope {
+	if s&Admin != 0 {
+		return s | Schedule
+	}
+	return s
+}
 
-const peekNeedsCompany = "peek cannot find messages by itself, so add the scope read"
+// lacksCompany says what s needs if it has Peek or Schedule without one of [AllScopes], and returns "" otherwise. The API
+// could not describe such a key, because generated clients expect at least one scope that they know.
+func (s Scope) lacksCompany() string {
+	switch {
+	case s&AllScopes != 0:
+		return ""
+	case s&Peek != 0:
+		return "peek cannot find messages by itself, so add the scope read"
+	case s&Schedule != 0:
+		return "schedule cannot store a schedule by itself, so add the scope send"
+	}
+	return ""
+}
 
 // intersect returns the scopes that both s and other permit.
 func (s Scope) intersect(other Scope) Scope {
-	both := s & other
+	both := s&other.WithImplied() | s.WithImplied()&other
 	if s&AllScopes == AllScopes {
 		both |= other & Peek
 	}

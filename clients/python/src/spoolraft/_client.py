@@ -24,6 +24,8 @@ from ._messages import (
     Sent,
     Settlement,
     check_seconds,
+    check_time,
+    format_optional_time,
     without_none,
 )
 from ._middleware import Middleware, Sending, check_middleware, send_through
@@ -340,6 +342,8 @@ class Client:
         cron: str | None = None,
         time_zone: str | None = None,
         every: float | None = None,
+        start_at: datetime | None = None,
+        end_at: datetime | None = None,
         queue: str | None = None,
         topic: str | None = None,
         missed: Literal["latest", "all", "skip"] | None = None,
@@ -352,34 +356,43 @@ class Client:
     ) -> dict[str, Any]:
         """Makes the cluster send a message to `queue` or `topic` at each tick of `cron`, or `every` so many seconds.
 
+        It ticks from `start_at` on, from which an interval counts, and only before `end_at`. Both need a time zone.
         An equal schedule is left unchanged and a pause stays in effect, so call it at every start.
         """
         check_seconds("every", every)
         if every is not None and every != int(every):
             raise ValueError(f"every must be a whole number of seconds, not {every!r}")
+        check_time("start_at", start_at)
+        check_time("end_at", end_at)
+        period = {"startAt": format_optional_time(start_at), "endAt": format_optional_time(end_at)}
         timing = {"cron": cron, "timeZone": time_zone, "everySeconds": every and int(every), "missed": missed}
         message = Message(payload, delay=delay, priority=priority, attributes=attributes, group=group, tenant=tenant)
-        request = self._requests.put_schedule(name, {**timing, "queue": queue, "topic": topic}, message)
+        request = self._requests.put_schedule(name, {**timing, **period, "queue": queue, "topic": topic}, message)
         return self._call(request, _end(timeout))
 
     def get_schedule(self, name: str, *, timeout: float | None = None) -> dict[str, Any]:
         """Returns a schedule with its `state`, `lastTick` and `nextTicks`."""
         return self._call(self._requests.schedule(name), _end(timeout))
 
-    def list_schedules(self, *, timeout: float | None = None) -> list[dict[str, Any]]:
-        """Returns all schedules by name."""
-        return self._list(self._requests.schedules, _end(timeout))
+    def list_schedules(
+        self, *, prefix: str | None = None, tenant: str = _EVERY_TENANT, timeout: float | None = None
+    ) -> list[dict[str, Any]]:
+        """Returns the schedules by name: all, or those whose names have a `prefix`, or those of a `tenant`."""
+        if not tenant:  # an unset variable must not select every tenant's schedules
+            raise ValueError("tenant must not be empty or None: omit it to list the schedules of all tenants")
+        selected = None if tenant is _EVERY_TENANT else tenant
+        return self._list(lambda after: self._requests.schedules(prefix, selected, after), _end(timeout))
 
     def pause_schedule(self, name: str, *, timeout: float | None = None) -> dict[str, Any]:
         """Stops a schedule. It stores no message after this has returned."""
         return self._call(self._requests.change_schedule(name, "pause"), _end(timeout))
 
     def resume_schedule(self, name: str, *, timeout: float | None = None) -> dict[str, Any]:
-        """Ends a pause. The ticks during the pause are not sent."""
+        """Ends a pause. The ticks during the pause are not sent, but those that were due before it are."""
         return self._call(self._requests.change_schedule(name, "resume"), _end(timeout))
 
     def delete_schedule(self, name: str, *, missing_ok: bool = False, timeout: float | None = None) -> None:
-        """Deletes a schedule. The messages that it has sent stay in their queues."""
+        """Deletes a schedule, which stores no message after that. Those that it has sent stay in their queues."""
         self._delete(self._requests.delete_schedule(name), "schedule_not_found" if missing_ok else None, timeout)
 
     def send(

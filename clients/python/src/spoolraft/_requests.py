@@ -104,8 +104,10 @@ class Requests:
         body = _encode(without_none(fields) | encode_message(message))
         return Request("PUT", self._schedule(name), _read_schedule, headers=JSON_HEADERS, body=body)
 
-    def schedules(self, after: str | None) -> Request[Page]:
-        return Request("GET", f"{self._spool}/schedules", _read_page, {"limit": MAX_PAGE, "after": after})
+    def schedules(self, prefix: str | None, tenant: str | None, after: str | None) -> Request[Page]:
+        query = {"prefix": prefix or None, "tenant": tenant, "limit": MAX_PAGE, "after": after}
+        path = "find-schedules" if prefix or tenant else "schedules"
+        return Request("GET", f"{self._spool}/{path}", _read_page, query)
 
     def change_schedule(self, name: str, verb: str) -> Request[Json]:
         return Request("POST", f"{self._schedule(name)}/{verb}", _read_schedule)

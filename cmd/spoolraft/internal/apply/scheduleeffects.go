@@ -25,8 +25,8 @@ func ticksEnd(s client.ScheduleSettings) string {
 }
 
 func effectsOfScheduleUpdate(have client.Schedule, want client.ScheduleSettings, changed []Change) (effects []string) {
-	if includes(changed, "cron", "timeZone", "everySeconds") {
-		effects = append(effects, "messages arrive at the new times, and the unsent ticks of the old times are dropped")
+	if includes(changed, "cron", "timeZone", "everySeconds", "startAt", "endAt") {
+		effects = append(effects, "messages arrive at the new times, and the ticks that are already due are still sent")
 	}
 	if includes(changed, "queue", "topic") {
 		effects = append(effects, ticksEnd(have.ScheduleSettings), ticksBegin(want))

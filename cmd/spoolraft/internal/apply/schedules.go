@@ -10,15 +10,24 @@ import (
 	"github.com/spoolraft/spoolraft/internal/loss"
 )
 
-const schedulePaused = "paused"
+const (
+	schedulePaused = "paused"
+
+	maxNamedSchedules = 20 // A plan only counts the schedules of a target that has more.
+)
 
 func (p *planner) planSchedules(files []*queuefile.File) {
 	used, others := len(p.spool.schedules), withoutFile(p, kindSchedule, p.spool.schedules)
 	if p.prune {
 		used -= len(others)
 	}
-	if f := firstBeyond(fsm.MaxDocuments, used, newFiles(files, p.spool.schedules)); f != nil {
-		p.reject(f, "", "a cluster can have at most %d schedules: delete others first", fsm.MaxDocuments)
+	if f := firstBeyond(fsm.MaxSchedules, used, newFiles(files, p.spool.schedules)); f != nil {
+		p.reject(f, "", "a cluster can have at most %d schedules: delete others first", fsm.MaxSchedules)
+	}
+	if quota := int(p.spool.MaxSchedules); quota > 0 {
+		if f := firstBeyond(quota, used, newFiles(files, p.spool.schedules)); f != nil {
+			p.reject(f, "", "the spool can have at most %d schedules: delete others first, or raise its --max-schedules", quota)
+		}
 	}
 	othersByDefinition := map[string][]client.Schedule{}
 	for _, s := range others {

@@ -2,6 +2,7 @@ package apply
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -79,11 +80,18 @@ func sendersByTarget(topics []client.Topic, schedules []client.Schedule) map[Obj
 			senders[target] = append(senders[target], "the topic "+t.Name)
 		}
 	}
+	running := map[Object][]string{}
 	for _, s := range schedules {
-		if s.State != schedulePaused {
+		if s.State != schedulePaused && !s.Ended {
 			target := targetOf(s.ScheduleSettings)
-			senders[target] = append(senders[target], "the schedule "+s.Name)
+			running[target] = append(running[target], "the schedule "+s.Name)
 		}
+	}
+	for target, names := range running {
+		if len(names) > maxNamedSchedules {
+			names = []string{fmt.Sprintf("each of %d schedules", len(names))}
+		}
+		senders[target] = append(senders[target], names...)
 	}
 	return senders
 }

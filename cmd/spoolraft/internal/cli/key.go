@@ -56,7 +56,7 @@ their --keys file when it changes.`,
 		Args: cobra.ExactArgs(1),
 	}
 	f := c.Flags()
-	f.StringSliceVar(&scopes, "scopes", nil, "permissions of the key, separated by commas: any of send, receive, read, peek and admin, and with --file also backup")
+	f.StringSliceVar(&scopes, "scopes", nil, "permissions of the key, separated by commas: any of send, receive, read, peek, schedule and admin, and with --file also backup")
 	f.StringSliceVar(&spools, "spools", nil, "spools that the key may access, separated by commas (default: all)")
 	f.StringVar(&file, "file", "", "add the key to this key file instead of the cluster")
 	create := r.spoolless(c, func(c *cobra.Command, api *client.Client, args []string) error {
@@ -78,7 +78,7 @@ their --keys file when it changes.`,
 	remotely := create.RunE
 	create.RunE = func(c *cobra.Command, args []string) error {
 		if len(scopes) == 0 {
-			return exit.Usagef("--scopes is required: use any of send, receive, read, peek and admin")
+			return exit.Usagef("--scopes is required: use any of send, receive, read, peek, schedule and admin")
 		}
 		if file == "" {
 			return remotely(c, args)
@@ -116,8 +116,8 @@ func addToFile(path string, k client.Key) error {
 		}
 	}
 	for _, s := range k.Scopes {
-		if !slices.Contains([]string{"send", "receive", "read", "peek", "admin", "backup"}, s) {
-			return exit.Usagef("there is no scope %q: --scopes accepts send, receive, read, peek, admin and backup", s)
+		if !slices.Contains([]string{"send", "receive", "read", "peek", "schedule", "admin", "backup"}, s) {
+			return exit.Usagef("there is no scope %q: --scopes accepts send, receive, read, peek, schedule, admin and backup", s)
 		}
 	}
 	line := fmt.Sprintf("sha256:%s scopes=%s", k.ID, strings.Join(k.Scopes, ","))

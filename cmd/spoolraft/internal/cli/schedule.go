@@ -42,17 +42,18 @@ func scheduleCommand() *cobra.Command {
 // scheduleFlagNames rewords the API's errors for the command line.
 var scheduleFlagNames = strings.NewReplacer(
 	"The field timeZone", "--time-zone", "The field everySeconds", "--every, in seconds,", "The field delaySeconds", "--delay, in seconds,",
+	"The field startAt", "--start", "The field endAt", "--end",
 	"The field attributes", "--attribute", "The field payload", "the payload", "The field ", "--")
 
 func schedulePutCommand() *cobra.Command {
 	var (
-		r            remote
-		s            client.ScheduleSettings
-		m            client.Message
-		file         string
-		attributes   []string
-		every, delay term.Seconds
-		replace      bool
+		r                remote
+		s                client.ScheduleSettings
+		m                client.Message
+		file, start, end string
+		attributes       []string
+		every, delay     term.Seconds
+		replace          bool
 	)
 	c := &cobra.Command{
 		Use:        "put SCHEDULE [PAYLOAD]",
@@ -72,7 +73,9 @@ read only with --file -. See docs/guides/recurring-jobs.md.`,
 	f := c.Flags()
 	f.StringVar(&s.Cron, "cron", "", "cron `expression` with five fields, in quotes, or a name such as @daily")
 	f.StringVar(&s.TimeZone, "time-zone", "", "IANA time `zone` of --cron (default UTC)")
-	f.Var(&every, "every", "interval; it ticks at its multiples since the Unix epoch")
+	f.Var(&every, "every", "interval, which counts from --start, or else from the Unix epoch")
+	f.StringVar(&start, "start", "", "`time` before which it does not tick, with an offset, such as 2027-03-01T09:00:00+01:00")
+	f.StringVar(&end, "end", "", "`time` from which it no longer ticks, with an offset")
 	f.StringVar(&s.Missed, "missed", "", "which ticks to send if they are more than a minute late: latest, all or skip (default latest)")
 	f.StringVar(&s.Queue, "queue", "", "queue to send to")
 	f.StringVar(&s.Topic, "topic", "", "topic to publish to")
@@ -91,6 +94,12 @@ read only with --file -. See docs/guides/recurring-jobs.md.`,
 			return exit.Usagef("give either --queue or --topic")
 		}
 		if err := setMetadata(&m, attributes); err != nil {
+			return err
+		}
+		if s.StartAt, err = scheduleTime("start", start); err != nil {
+			return err
+		}
+		if s.EndAt, err = scheduleTime("end", end); err != nil {
 			return err
 		}
 		var source io.Reader
@@ -126,12 +135,26 @@ read only with --file -. See docs/guides/recurring-jobs.md.`,
 	})
 }
 
+// scheduleTime parses the value of --start or --end. An empty one stands for none.
+func scheduleTime(flag, text string) (time.Time, error) {
+	if text == "" {
+		return time.Time{}, nil
+	}
+	at, err := time.Parse(time.RFC3339, text)
+	if err != nil {
+		return at, exit.Usagef("nothing was changed: --%s must be an RFC 3339 time with an offset, such as 2027-03-01T09:00:00+01:00", flag)
+	}
+	return at, nil
+}
+
 func keepOmittedOfSchedule(f *pflag.FlagSet, s, was client.ScheduleSettings) client.ScheduleSettings {
 	if s.Cron != "" {
 		keep(f, "time-zone", &s.TimeZone, was.TimeZone)
 	}
 	keep(f, "group", &s.Group, was.Group)
 	keep(f, "tenant", &s.Tenant, was.Tenant)
+	keep(f, "start", &s.StartAt, was.StartAt)
+	keep(f, "end", &s.EndAt, was.EndAt)
 	keep(f, "missed", &s.Missed, was.Missed)
 	keep(f, "delay", &s.DelaySeconds, was.DelaySeconds)
 	keep(f, "priority", &s.Priority, was.Priority)
@@ -149,27 +172,65 @@ func scheduleActionCommand(verb, short string, act func(*client.Client, context.
 }
 
 func scheduleDeleteCommand() *cobra.Command {
-	var r remote
+	var (
+		r      remote
+		tenant string
+	)
 	c := &cobra.Command{
-		Use:     "delete SCHEDULE",
-		Short:   "Delete a schedule, and keep the messages that it has sent",
-		Example: `  spoolraft schedule delete nightly`,
-		Args:    cobra.ExactArgs(1),
+		Use:   "delete [SCHEDULE]",
+		Short: "Delete a schedule, and keep the messages that it has sent",
+		Example: `  spoolraft schedule delete nightly
+  spoolraft schedule delete --tenant acme`,
+		Args: cobra.MaximumNArgs(1),
 	}
+	c.Flags().StringVar(&tenant, "tenant", "", "delete all schedules of this tenant instead")
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
-		return api.DeleteSchedule(c.Context(), args[0])
+		switch {
+		case len(args) == 1 && !c.Flags().Changed("tenant"):
+			return api.DeleteSchedule(c.Context(), args[0])
+		case len(args) == 0 && tenant != "":
+			return deleteSchedulesOf(c.Context(), api, tenant)
+		}
+		return exit.Usagef("give either a schedule, or --tenant with a name")
 	})
+}
+
+// deleteSchedulesOf returns once the tenant has no schedule left.
+func deleteSchedulesOf(ctx context.Context, api *client.Client, tenant string) error {
+	for {
+		page, err := api.FindSchedules(ctx, client.ScheduleFilter{Tenant: tenant}, client.List{})
+		if err != nil || len(page.Items) == 0 {
+			return err
+		}
+		for _, s := range page.Items {
+			if err := api.DeleteSchedule(ctx, s.Name); err != nil && !errors.Is(err, client.ScheduleNotFound) {
+				return err
+			}
+		}
+	}
 }
 
 func scheduleListCommand() *cobra.Command {
 	var (
-		r remote
-		l listFlags
+		r      remote
+		l      listFlags
+		filter client.ScheduleFilter
 	)
-	c := &cobra.Command{Use: "list", Short: "List schedules", Example: `  spoolraft schedule list`, Args: cobra.NoArgs}
+	c := &cobra.Command{Use: "list", Short: "List schedules", Example: `  spoolraft schedule list
+  spoolraft schedule list --tenant acme`, Args: cobra.NoArgs}
 	l.add(c.Flags(), false)
-	return r.command(c, func(c *cobra.Command, api *client.Client, _ []string) error {
-		page, err := api.Schedules(c.Context(), l.List)
+	c.Flags().StringVar(&filter.Prefix, "prefix", "", "only names that begin with this text")
+	c.Flags().StringVar(&filter.Tenant, "tenant", "", "only the schedules of this tenant")
+	return r.command(c, func(c *cobra.Command, api *client.Client, _ []string) (err error) {
+		var page client.Page[client.Schedule]
+		switch f := c.Flags(); {
+		case f.Changed("tenant") && filter.Tenant == "", f.Changed("prefix") && filter.Prefix == "":
+			return exit.Usagef("--tenant and --prefix must not be empty: omit them to list all schedules")
+		case filter == client.ScheduleFilter{}:
+			page, err = api.Schedules(c.Context(), l.List)
+		default:
+			page, err = api.FindSchedules(c.Context(), filter, l.List)
+		}
 		if err != nil || r.json {
 			return r.printResponse(c, err)
 		}
@@ -204,6 +265,15 @@ func (r *remote) printSchedule(c *cobra.Command, s client.Schedule, err error) e
 	if s.DelaySeconds > 0 {
 		rows = append(rows, []string{"Delay", term.Span(s.DelaySeconds)})
 	}
+	if !s.StartAt.IsZero() {
+		rows = append(rows, []string{"Start", tickText(s.StartAt, s.TimeZone)})
+	}
+	if !s.EndAt.IsZero() {
+		rows = append(rows, []string{"End", tickText(s.EndAt, s.TimeZone)})
+	}
+	if s.DroppedTicks > 0 {
+		rows = append(rows, []string{"Dropped ticks", fmt.Sprint(s.DroppedTicks)})
+	}
 	rows = append(rows, []string{"Last tick", tickText(s.LastTick, s.TimeZone)})
 	label := "Next ticks"
 	for _, tick := range s.NextTicks {
@@ -219,6 +289,9 @@ func describeSchedule(s client.Schedule) (when, target, state string) {
 	}
 	if s.Topic != "" {
 		target = "topic " + s.Topic
+	}
+	if s.Ended {
+		state = "ended"
 	}
 	if s.Reason != "" {
 		state += ": " + s.Reason

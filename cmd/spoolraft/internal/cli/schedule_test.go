@@ -22,3 +22,23 @@ func TestScheduleCommands(t *testing.T) {
 	s.ok("schedule delete nightly")
 	s.exits(exit.Refused, "schedule_not_found", "", "schedule get nightly")
 }
+
+func TestSchedulesOfCustomers(t *testing.T) {
+	t.Parallel()
+	s := newShell(t)
+	s.ok("queue create q")
+	s.ok("spool update default --max-schedules 3")
+	const put = "schedule put --queue q --every 1h "
+	s.prints(put+"a-1 --tenant acme --group g --start 2100-01-01T01:00:07+01:00 --end 2100-01-02T00:00:00Z", "Next ticks 2100-01-01T00:00:07Z")
+	s.prints(put+"a-1", "Start 2100-01-01T00:00:07Z", "End 2100-01-02T00:00:00Z", "Tenant acme", "Group g")
+	s.prints(put+"a-2 --tenant globex --end 2001-01-01T00:00:00Z", "State ended")
+	s.ok(put + "b-1 --tenant acme")
+	s.exits(exit.Usage, "--start must be", "", put+"c --start tomorrow")
+	s.exits(exit.Refused, "schedule_limit", "", put+"c")
+	s.prints("schedule list --tenant acme --prefix b", "STATE b-1 every")
+	s.exits(exit.Usage, "--tenant", "", "schedule delete --tenant", "")
+	s.exits(exit.Usage, "--tenant", "", "schedule list --tenant", "")
+	s.ok("schedule delete --tenant acme")
+	s.prints("schedule list", "STATE a-2 every")
+	s.prints("spool get default", "Schedules 1")
+}

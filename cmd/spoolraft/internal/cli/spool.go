@@ -189,13 +189,17 @@ func (r *remote) printSpool(c *cobra.Command, s client.Spool, err error) error {
 		term.Notef(c.ErrOrStderr(), "left out the quotas, which need an API key with the scope peek or admin")
 		return table(c.OutOrStdout(), append(rows, got.countRows()...))
 	}
-	return table(c.OutOrStdout(), append(rows, [][]string{
+	rows = append(rows, [][]string{
 		{"Queues", used(s.Usage.Queues, s.MaxQueues)},
 		{"Messages", used(s.Usage.Messages, s.MaxMessages)},
 		{"Data bytes", used(s.Usage.DataBytes, s.MaxDataBytes)},
 		{"Dedup keys", used(s.Usage.DedupKeys, s.MaxDedupKeys)},
 		{"Max retention", retentionQuota(s)},
-	}...))
+	}...)
+	if s.Usage.Schedules > 0 || s.MaxSchedules > 0 {
+		rows = append(rows, []string{"Schedules", used(s.Usage.Schedules, s.MaxSchedules)})
+	}
+	return table(c.OutOrStdout(), rows)
 }
 
 // spoolFields holds the parts of a spool that a response may lack, depending on the API key and the spool's state.
@@ -238,9 +242,9 @@ func retentionQuota(s client.Spool) string {
 
 // quotaFlags holds the flags for a spool's settings.
 type quotaFlags struct {
-	messages, dataBytes, dedupKeys, queues int64
-	retention                              term.Seconds
-	suspend                                bool
+	messages, dataBytes, dedupKeys, queues, schedules int64
+	retention                                         term.Seconds
+	suspend                                           bool
 }
 
 const (
@@ -248,6 +252,7 @@ const (
 	flagMaxDataBytes = "max-data-bytes"
 	flagMaxDedupKeys = "max-dedup-keys"
 	flagMaxQueues    = "max-queues"
+	flagMaxSchedules = "max-schedules"
 	flagMaxRetention = "max-retention"
 	flagSuspend      = "suspend"
 )
@@ -257,6 +262,7 @@ func (s *quotaFlags) add(f *pflag.FlagSet) {
 	f.Int64Var(&s.dataBytes, flagMaxDataBytes, 0, "maximum total payload size in bytes (0: unlimited)")
 	f.Int64Var(&s.dedupKeys, flagMaxDedupKeys, 0, "maximum number of deduplication keys (0: unlimited)")
 	f.Int64Var(&s.queues, flagMaxQueues, 0, "maximum number of queues (0: unlimited)")
+	f.Int64Var(&s.schedules, flagMaxSchedules, 0, "maximum number of schedules (0: unlimited)")
 	f.Var(&s.retention, flagMaxRetention, "maximum retention of messages (0: unlimited)")
 	f.BoolVar(&s.suspend, flagSuspend, false, "reject every request for the spool's queues and messages; --suspend=false resumes")
 }
@@ -272,6 +278,7 @@ func (s *quotaFlags) given(f *pflag.FlagSet) client.SpoolSettings {
 	p := client.SpoolSettings{
 		MaxMessages: whole(flagMaxMessages, &s.messages), MaxDataBytes: whole(flagMaxDataBytes, &s.dataBytes),
 		MaxDedupKeys: whole(flagMaxDedupKeys, &s.dedupKeys), MaxQueues: whole(flagMaxQueues, &s.queues),
+		MaxSchedules: whole(flagMaxSchedules, &s.schedules),
 	}
 	if f.Changed(flagMaxRetention) {
 		p.MaxRetentionSeconds = new(int(time.Duration(s.retention) / time.Second))

@@ -227,6 +227,9 @@ func capsOf(c *fsm.Command, set fsm.CapField) map[string]any {
 	add(fsm.FieldMaxDedupKeys, "maxDedupKeys", c.Caps.MaxDedupKeys)
 	add(fsm.FieldMaxQueues, "maxQueues", c.Caps.MaxQueues)
 	add(fsm.FieldMaxRetention, "maxRetentionSeconds", c.Caps.MaxRetentionSeconds)
+	if c.Caps.MaxSchedules > 0 || c.CapFields&fsm.FieldMaxSchedules != 0 {
+		caps["maxSchedules"] = c.Caps.MaxSchedules
+	}
 	add(fsm.FieldSuspended, "suspended", c.Suspended)
 	return caps
 }

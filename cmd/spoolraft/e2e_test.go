@@ -86,7 +86,7 @@ func TestCluster(t *testing.T) {
 }
 
 // leader finds the leader from each node's own metrics.
-func leader(t *testing.T, members []*member) *member {
+func leader(t testing.TB, members []*member) *member {
 	t.Helper()
 	var found *member
 	await.UntilState(t, "one leader", func() (bool, string) {

@@ -90,7 +90,7 @@ func newRollout(t *testing.T, members []*member) *rollout {
 	return r
 }
 
-func clientOf(t *testing.T, members ...*member) *api.Client {
+func clientOf(t testing.TB, members ...*member) *api.Client {
 	t.Helper()
 	var nodes []string
 	for _, m := range members {

@@ -4,10 +4,12 @@ import "slices"
 
 // created completes the document of a new schedule. A start that has only just passed still ticks, because an
 // application that means "now" names such a time.
-func (d document) created(nowMs int64) document {
-	d.SinceMs = nowMs
-	if late := nowMs/1000 - d.StartAt.Unix(); late >= 0 && late <= graceSeconds {
-		d.SinceMs = (d.StartAt.Unix() - 1) * 1000
+func (d document) created(nowMs int64, setBack bool) document {
+	switch startHasTick := d.StartAt.Unix() >= nowMs/1000-graceSeconds; {
+	case startHasTick:
+		d.SinceMs = min(nowMs, (d.StartAt.Unix()-1)*1000)
+	case setBack:
+		d.SinceMs = nowMs // The default is the log time of the change, which is in the future.
 	}
 	return d
 }

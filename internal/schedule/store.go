@@ -108,8 +108,8 @@ func (st Store) change(ctx context.Context, name string, create bool, edit func(
 		if edit(&doc); doc.text() == was.text() {
 			return was, false, nil
 		}
-		if nowMs := TimeOfDayMs(st.Node); was.version == 0 {
-			doc = doc.created(nowMs)
+		if nowMs, setBack := timeOfDayMs(st.Node); was.version == 0 {
+			doc = doc.created(nowMs, setBack)
 		} else {
 			doc = was.changedTo(doc, nowMs)
 		}

@@ -82,9 +82,11 @@ export const deliveries = {
   write(limit) {
     if (!limit) return '';
     for (const [unit, period] of Object.entries(periodMicros)) {
-      const count = Math.round((period + marginMicros) / limit.intervalMicros) + limit.burst - 1;
-      const { intervalMicros, burst } = ceilingOf(count, period);
-      if (intervalMicros === limit.intervalMicros && burst === limit.burst) return `${count}/${unit}`;
+      const estimate = (period + marginMicros) / limit.intervalMicros + limit.burst - 1;
+      for (const count of [Math.ceil(estimate), Math.floor(estimate)]) {
+        const { intervalMicros, burst } = ceilingOf(count, period);
+        if (intervalMicros === limit.intervalMicros && burst === limit.burst) return `${count}/${unit}`;
+      }
     }
     return `${Number((1e6 / limit.intervalMicros).toPrecision(6))}/s burst ${limit.burst}`;
   },

@@ -79,7 +79,11 @@ func (r *purgeTrial) send() {
 	c.Priority = oneOf[uint8](r.t, "priority", 0, 0, 0, 5)
 	c.Envelope = envelope(oneOf(r.t, "group", "", "g"), nil)
 	if tenant := oneOf(r.t, "tenant", "x", "y", "x", ""); tenant != "" {
-		c = withTenant(c, tenant)
+		e, err := c.Envelope.WithTenant(tenant)
+		if err != nil {
+			r.t.Fatal(err)
+		}
+		c.Envelope = e
 	}
 	r.do(0, c)
 }
@@ -98,14 +102,16 @@ func (r *purgeTrial) settle() {
 	r.do(0, c)
 }
 
-func (r *purgeTrial) step(id string) {
+var everyPurgeStep = []string{"receive", "settle", "purge", "move", "dead-letter", "work", "recover", "send", "receive", "settle", "restart"}
+
+func (r *purgeTrial) step(id string, kinds ...string) {
 	t := r.t
 	queue, other := "a", "b"
 	if seldom(t, "dead letters", 3) {
 		queue, other = other, queue
 	}
 	afterMs := oneOf[int64](t, "pause", 1, 0, 1_000, 6_000)
-	switch oneOf(t, "step", "receive", "settle", "purge", "move", "dead-letter", "work", "recover", "send", "receive", "settle", "restart") {
+	switch oneOf(t, "step", kinds...) {
 	case "receive":
 		c := fsm.Command{Op: fsm.OpReceiveMany, Queue: queue, Count: oneOf[uint32](t, "count", 3, 1), MaxBytes: 1 << 20}
 		c.PerGroup = oneOf[uint32](t, "per group", 0, 3)
@@ -139,27 +145,60 @@ func (r *purgeTrial) step(id string) {
 	}
 }
 
+func newPurgeTrial(t *rapid.T) *purgeTrial {
+	r := &purgeTrial{trial: newTrial(t), t: t, purged: map[fsm.StableID]string{}}
+	r.do(0, fsm.AdoptRules(fsm.LastVersion, false))
+	r.do(0, fsm.Command{Op: fsm.OpCreateQueue, Queue: "b"})
+	for _, queue := range []string{"a", "b"} {
+		r.do(0, fsm.Command{Op: fsm.OpUpdateQueue, Queue: queue, Patch: fsm.Patch{
+			Set: fsm.FieldLeaseTimeout | fsm.FieldMaxRetries | fsm.FieldRetention | fsm.FieldRecvRateLimit,
+			To:  fsm.Settings{LeaseTimeoutSeconds: 5, MaxRetries: oneOf[uint32](t, "retries", 0, 2)},
+		}})
+	}
+	r.do(0, fsm.Command{Op: fsm.OpUpdateQueue, Queue: "a", Patch: fsm.Patch{Set: fsm.FieldDeadLetterQueue, To: fsm.Settings{DeadLetterQueue: "b"}}})
+	return r
+}
+
 func TestPurgesAreLikeTheModelAndHoldAtOnce(t *testing.T) {
 	fsm.CheckProperty(t, func(t *rapid.T) {
-		r := &purgeTrial{trial: newTrial(t), t: t, purged: map[fsm.StableID]string{}}
-		r.do(0, fsm.AdoptRules(fsm.LastVersion, false))
-		r.do(0, fsm.Command{Op: fsm.OpCreateQueue, Queue: "b"})
-		for _, queue := range []string{"a", "b"} {
-			r.do(0, fsm.Command{Op: fsm.OpUpdateQueue, Queue: queue, Patch: fsm.Patch{
-				Set: fsm.FieldLeaseTimeout | fsm.FieldMaxRetries | fsm.FieldRetention | fsm.FieldRecvRateLimit,
-				To:  fsm.Settings{LeaseTimeoutSeconds: 5, MaxRetries: oneOf[uint32](t, "retries", 0, 2)},
-			}})
-		}
-		r.do(0, fsm.Command{Op: fsm.OpUpdateQueue, Queue: "a", Patch: fsm.Patch{Set: fsm.FieldDeadLetterQueue, To: fsm.Settings{DeadLetterQueue: "b"}}})
+		r := newPurgeTrial(t)
 		for round := range 120 {
 			if round%40 == 0 {
 				for range 10 {
 					r.send()
 				}
 			}
-			r.step(strconv.Itoa(round))
+			r.step(strconv.Itoa(round), everyPurgeStep...)
 		}
 		r.check(t)
 		r.end(t)
+	})
+}
+
+// The guide's order of purges leaves nothing of a tenant, while consumers and earlier jobs go on between them.
+func TestDeletingATenantLeavesNothing(t *testing.T) {
+	fsm.CheckProperty(t, func(t *rapid.T) {
+		r := newPurgeTrial(t)
+		for range 20 {
+			r.send()
+		}
+		for round := range 30 {
+			r.step(strconv.Itoa(round), "receive", "settle", "dead-letter", "move")
+		}
+		for i, queue := range []string{"b", "a", "b"} {
+			id := "delete-" + strconv.Itoa(i)
+			r.do(0, fsm.Command{Op: fsm.OpOpenJob, Queue: queue, Name: id, JobOrder: &fsm.JobOrder{Action: fsm.ActionDiscard, Tenant: "x"}})
+			for round := range 20 {
+				r.step(id+strconv.Itoa(round), "work", "receive", "settle", "dead-letter", "work", "restart")
+			}
+		}
+		for _, queue := range []string{"a", "b", "b"} {
+			r.do(0, fsm.Command{Op: fsm.OpWork, Queue: queue, Count: 1_000})
+		}
+		for _, x := range append(r.messages("a"), r.messages("b")...) {
+			if x.Tenant == "x" {
+				t.Fatalf("message %v is left", x.ID)
+			}
+		}
 	})
 }

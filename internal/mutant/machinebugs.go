@@ -7,6 +7,7 @@ const (
 	topics    = "TestTopicsAreLikeTheModel"
 	tenants   = "TestTenantRules"
 	overlaps  = "TestOverlappingWorkIsLikeTheModel"
+	purges    = "TestPurgesAreLikeTheModelAndHoldAtOnce"
 	released  = "TestGoldenSession26"
 )
 
@@ -60,6 +61,10 @@ var MachineBugs = []Bug{
 	{Name: "recovery-saves-only-the-head", Test: "TestARestartOfRetentionCoversTheGroup", Says: "received", Edits: []Edit{{"fsm/message_retention_restart.go", "group == nil ||", enabled}}},
 	{Name: "job-takes-a-later-change", Test: auditor, Says: "uncounted message", Edits: []Edit{{"fsm/job.go", "x.change > j.AsOf.Changes", disabled}}},
 	{Name: "job-ignores-the-readers-clock", Test: auditor, Says: "uncounted message", Edits: []Edit{{"fsm/job.go", "j.State != StateDelayed ||", enabled}}},
+	{Name: "purged-message-delivered", Test: purges, Says: "failed after", Edits: []Edit{{"fsm/receive.go", "next.found && q.discardIfPurged(next.number, next.x, r.nowMs)", "!BUG && OLD"}}},
+	{Name: "purged-lease-replayed", Test: purges, Says: "failed after", Edits: []Edit{{"fsm/receive.go", "m.discardPurgedLeases(sp, q, c.ReceiveKey)", unless}}},
+	{Name: "purged-message-settled", Test: purges, Says: "failed after", Edits: []Edit{{"fsm/settle.go", "ok && q.discardIfPurged(c.Token.Message, x, m.nowMs)", "!BUG && OLD"}}},
+	{Name: "move-passes-a-purge", Test: purges, Says: "failed after", Edits: []Edit{{"fsm/job_work.go", "len(q.jobs.purges) > 0", disabled}}},
 	{Name: "dropped-call-stored-again", Test: "TestNoOrderOfAttemptsStoresAMessageTwice", Says: "first stored as", Edits: []Edit{{"fsm/send_call.go", "ticket.Calls < m.calls.Forgotten", disabled}}},
 	{Name: "superseded-call-stored-again", Test: "TestNoOrderOfAttemptsStoresAMessageTwice", Says: "first stored as", Edits: []Edit{{"fsm/send_call.go", "latest.Number >= c.Call.Number", disabled}}},
 	{Name: "cloned-call-dropped", Test: "TestASessionEndsItsEarlierCalls", Says: "code", Edits: []Edit{{"fsm/send_call.go", "r.ID == c.ID", "(OLD || BUG)"}}},

@@ -65,7 +65,7 @@ func (c *Client) jobPath(queue, id string) string {
 }
 
 // OpenJob starts a job. If the queue already has a different job with the same id, OpenJob fails with
-// [JobExists].
+// [JobExists]. A DiscardAll without a Tenant fails with [JobRunning] while the queue runs another kind of job.
 func (c *Client) OpenJob(ctx context.Context, queue string, j Job) (Job, error) {
 	if err := c.checkTenantOf(ctx, queue, j); err != nil {
 		return Job{}, err

@@ -31,7 +31,9 @@ func queuePurgeCommand() *cobra.Command {
 	return jobCommand(client.Job{Action: client.DiscardAll}, &cobra.Command{
 		Use:   "purge QUEUE",
 		Short: "Discard all messages of a queue, or those in one state",
-		Long:  "Discard all messages of a queue, including leased ones, or those in one state." + jobHelp,
+		Long: `Discard all messages of a queue, including leased ones, or those in one state. Once
+the purge has started, none of them is delivered or moved. Without --tenant, it is
+refused while a move, a redrive or a recovery runs in the queue.` + jobHelp,
 		Example: `  spoolraft queue purge jobs
   spoolraft queue purge jobs --state failed
   spoolraft queue purge exports --tenant acme`,

@@ -19,12 +19,16 @@ func isNameHeader(s string) bool {
 	return isFieldName(s) && !slices.Contains(neverForwarded, name) && !isSignatureHeader(name) && !strings.HasPrefix(name, "Spooler-")
 }
 
-// HasTenantGroups reports whether a step can give a message both a tenant and a group.
-func (c *Config) HasTenantGroups() bool {
-	return slices.ContainsFunc(c.Steps, func(s Step) bool {
+// Needs returns the log version that a cluster must have adopted to run the channel, or 0 if any will do.
+func (c *Config) Needs() fsm.Version {
+	namesBoth := func(s Step) bool {
 		namesTenant := s.Enqueue != nil && (s.Enqueue.TenantHeader != "" || s.Enqueue.TenantMember != "")
 		return namesTenant && c.namesGroup(s.Enqueue)
-	})
+	}
+	if slices.ContainsFunc(c.Steps, namesBoth) {
+		return fsm.TenantGroups
+	}
+	return 0
 }
 
 // TenantHeaders returns the canonical names of the headers that the enqueue steps take tenants from.

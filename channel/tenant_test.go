@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/channel"
+	"github.com/spoolraft/spoolraft/fsm"
 )
 
 func enqueueFor(source string) string {
@@ -65,8 +66,8 @@ func TestAChannelGivesAMessageATenantAndAGroup(t *testing.T) {
 		if e := r.queued[0].Envelope; e.Tenant() != test.tenant || e.Group() != test.group {
 			t.Errorf("%+v: the message has the tenant %q and the group %q", test, e.Tenant(), e.Group())
 		}
-		if c, _ := channel.Parse([]byte("{" + test.config + "}")); !c.HasTenantGroups() {
-			t.Errorf("%s does not report the combination", test.config)
+		if c, _ := channel.Parse([]byte("{" + test.config + "}")); c.Needs() != fsm.TenantGroups {
+			t.Errorf("%s would not wait for the upgrade", test.config)
 		}
 	}
 }

@@ -338,7 +338,12 @@ func session(t *testing.T, rules fsm.Version) []goldenLine {
 			c.Patch.Set, c.Patch.To.DeadLetterExpired = c.Patch.Set&^fsm.FieldDeadLetterExpired, false
 		}
 		if rules >= 29 && op == fsm.OpSend && below(2) == 0 {
-			c = withTenant(c, name("x", "y", "z"))
+			tenant := name("x", "y", "z")
+			if keepsGroup := rules >= 34 && below(2) == 0; keepsGroup {
+				c = inTenant(c, tenant)
+			} else {
+				c = withTenant(c, tenant)
+			}
 		}
 		if rules >= 30 && op == fsm.OpRelease && below(2) == 0 {
 			c.KeepRetention, c.Reason = true, "busy"

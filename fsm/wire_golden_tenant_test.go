@@ -24,6 +24,12 @@ func tenantCommands() []namedCommand {
 	}
 }
 
+// tenantGroupCommands returns commands that need log version 34.
+func tenantGroupCommands() []namedCommand {
+	send := fsm.Command{Op: fsm.OpSend, Spool: fsm.DefaultSpool, Queue: "shared", Payload: "p", Envelope: fullEnvelope}
+	return []namedCommand{{"send with a tenant and a group", inTenant(send, "acme")}}
+}
+
 // refusalCommands returns commands that need log version 30.
 func refusalCommands() []namedCommand {
 	lease := fsm.Token{Sort: fsm.Lease, Queue: 1, Message: 2, Moves: 1}

@@ -29,7 +29,7 @@ func sendBatch(c *request) *problem {
 	trace := c.senderTrace()
 	for i := range items {
 		if item := &items[i]; item.Err == nil {
-			if p := c.checkMessage(&item.Send); p != nil {
+			if p := c.checkSize(&item.Send); p != nil {
 				item.Err = p
 				continue
 			}

@@ -102,11 +102,11 @@ func (c *request) readDocumentName() *problem {
 }
 
 // checkDocument validates the channel or connector configuration in the request body, and returns it as
-// compact JSON.
-func (c *request) checkDocument() (text string, p *problem) {
+// compact JSON, with the log version that it needs.
+func (c *request) checkDocument() (text string, needs fsm.Version, p *problem) {
 	body := input.TrimByteOrderMark(c.payload)
 	if !utf8.ValidString(body) {
-		return "", problemOfInput(input.NotJSON(body))
+		return "", 0, problemOfInput(input.NotJSON(body))
 	}
 	var err error
 	if c.op.documentKind == fsm.ConnectorDocument {
@@ -121,34 +121,30 @@ func (c *request) checkDocument() (text string, p *problem) {
 		if err == nil && config.Deduplication != nil && strings.HasPrefix(config.Deduplication.Header, headerPrefix) {
 			err = &channel.ConfigError{Path: "$.deduplication.header", What: "must not start with " + headerPrefix + ", which is reserved for the queue API"}
 		}
-		if err == nil && config.HasTenantGroups() {
-			if p := c.checkTenantGroups(); p != nil {
-				return "", p
-			}
-		}
 		if err == nil {
+			needs = config.Needs()
 			err = c.s.channels.Check(c.document, config)
 		}
 	}
 	if wrong, ok := errors.AsType[*channel.ConfigError](err); ok {
-		return "", problemInvalidConfig(wrong)
+		return "", 0, problemInvalidConfig(wrong)
 	}
 	if errors.Is(err, fsm.ErrNotApplied) || errors.Is(err, fsm.ErrClosed) {
-		return "", unavailable(err)
+		return "", 0, unavailable(err)
 	}
 	var b bytes.Buffer
 	if json.Compact(&b, []byte(body)) != nil {
-		return "", problemOfInput(input.NotJSON(body))
+		return "", 0, problemOfInput(input.NotJSON(body))
 	}
-	return b.String(), nil
+	return b.String(), needs, nil
 }
 
 func putDocument(c *request) *problem {
-	text, p := c.checkDocument()
+	text, needs, p := c.checkDocument()
 	if p != nil {
 		return p
 	}
-	result, p := c.do(&fsm.Command{Op: fsm.OpPutDocument, Kind: c.op.documentKind, Name: c.document, Payload: text})
+	result, p := c.do(&fsm.Command{Op: fsm.OpPutDocument, Kind: c.op.documentKind, Name: c.document, Payload: text, Since: needs})
 	if p != nil {
 		return p
 	}

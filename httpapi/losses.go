@@ -93,7 +93,7 @@ func channelLosses(c *request) *problem {
 	stored := answer.Documents[0].Document
 	changed := stored
 	if c.payload != "" {
-		changed, p = c.checkDocument()
+		changed, _, p = c.checkDocument()
 		if p != nil {
 			return p
 		}

@@ -138,7 +138,7 @@ func putSchedule(c *request) *problem {
 	}
 	c.queue, c.topic = d.Queue, d.Topic      // for the audit log
 	envelope, _ := d.Envelope(c.document, 0) // ParseSchedule has checked it.
-	if p := c.checkMessage(&input.Send{Payload: string(d.Payload), Envelope: envelope}); p != nil {
+	if p := c.checkSize(&input.Send{Payload: string(d.Payload), Envelope: envelope}); p != nil {
 		return p
 	}
 	s, created, err := c.schedules().Put(c.commandContext(), c.document, d)

@@ -31,7 +31,7 @@ func ackAndSend(c *request) *problem {
 // duplicate gets 200 and the id of the original message.
 func (c *request) store(command *fsm.Command) *problem {
 	c.send.Payload, c.send.Trace = c.payload, c.senderTrace()
-	if p := c.checkMessage(&c.send); p != nil {
+	if p := c.checkSize(&c.send); p != nil {
 		return p
 	}
 	if p := c.keySend(); p != nil {
@@ -67,16 +67,6 @@ func (c *request) store(command *fsm.Command) *problem {
 	}
 	c.respond(http.StatusCreated)
 	return nil
-}
-
-// checkMessage rejects a message that is too large, or that the cluster cannot store yet.
-func (c *request) checkMessage(s *input.Send) *problem {
-	if s.Envelope.Tenant() != "" && s.Envelope.Group() != "" {
-		if p := c.checkTenantGroups(); p != nil {
-			return p
-		}
-	}
-	return c.checkSize(s)
 }
 
 // checkSize applies the payload limit, which includes the attributes, the group and the tenant.

@@ -44,27 +44,6 @@ func TestARejectedItemStopsOnlyItsTenantsGroup(t *testing.T) {
 	})
 }
 
-// unupgradedBroker reports the log version of a cluster whose upgrade is not finished.
-type unupgradedBroker struct{ *localBroker }
-
-func (unupgradedBroker) Rules() fsm.Version { return fsm.TenantGroups - 1 }
-
-func TestATenantWithAGroupWaitsForTheUpgrade(t *testing.T) {
-	s := newTestServer(t, unupgradedBroker{newLocalBroker()})
-	newQueue(t, s, "")
-	refused := wantProblem(t, do(s, "POST", testQueue+"/send", "x", headerTenant, "a", headerGroup, "g"), 503, "upgrade_pending")
-	if !strings.Contains(refused.Message, "both a tenant and a group") {
-		t.Errorf("the error does not say why: %s", refused.Message)
-	}
-	eachEncoding(t, func(t *testing.T, c client) {
-		wantStatuses(t, c.send(t, s, "", sentItem{tenant: "a", group: "g"}, sentItem{tenant: "a"}, sentItem{group: "g"}), 503, 201, 201)
-	})
-	const schedule = `{"everySeconds":60,"queue":"q","tenant":"a","group":"g"}`
-	wantProblem(t, do(s, "PUT", spoolURL+"/schedules/s", schedule), 503, "upgrade_pending")
-	const channel = `{"steps":[{"enqueue":{"queue":"q","tenant_from":"$.a","group_from":"$.g"}}]}`
-	wantProblem(t, do(s, "PUT", "/v1/channels/c", channel), 503, "upgrade_pending")
-}
-
 // The MessageGroupId is the tenant in a standard queue, and the group in a FIFO queue.
 func TestSQSReportsOneNameOfAMessageWithBoth(t *testing.T) {
 	r := newSQSRig(t)

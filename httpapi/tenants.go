@@ -51,13 +51,3 @@ func (c *request) tenantStats(queue *fsm.Stats, tenant string) (*fsm.Stats, *pro
 		Visible: min(t.Waiting, queue.Visible), Delayed: min(t.Waiting, queue.Delayed),
 	}, nil
 }
-
-// checkTenantGroups rejects the combination of a tenant and a group until the cluster has adopted it. The leader
-// cannot do that for this node: an earlier release takes it for an invalid tenant, and none reads a channel or a schedule.
-func (c *request) checkTenantGroups() *problem {
-	if c.s.broker.Rules() >= fsm.TenantGroups {
-		return nil
-	}
-	return upgradePending("A message can have both a tenant and a group only once the cluster's upgrade is finished, so this was not stored. " +
-		"Upgrade every node and run spoolraft cluster finish-upgrade if the upgrade is held, or omit the tenant or the group.")
-}

@@ -54,10 +54,14 @@ type Definition struct {
 
 // needs returns the log version from which all nodes understand the definition, or 0.
 func (d *Definition) needs() fsm.Version {
-	if d.StartAt.IsZero() && d.EndAt.IsZero() {
-		return 0
+	var v fsm.Version
+	if !d.StartAt.IsZero() || !d.EndAt.IsZero() {
+		v = fsm.ManySchedules
 	}
-	return fsm.ManySchedules
+	if d.Tenant != "" && d.Group != "" {
+		v = max(v, fsm.TenantGroups)
+	}
+	return v
 }
 
 // Envelope returns the attributes, group and tenant of a tick's message.

@@ -610,7 +610,7 @@ paths:
       tags: [messages]
       summary: List the messages of a queue, oldest first, without their payloads.
       description: |
-        Requires the scope `read`. The request also accepts the query parameter `group`, which lists only that group's messages, and
+        Requires the scope `read`. The request also accepts the query parameter `group`, which lists only that group of the `tenant`, or of the messages without one, and
         the query parameter `reason` or the query parameter `reasonContains`, as in `listReasons`. They are not among the parameters below,
         because a new one would change the signature of generated methods.
       parameters:
@@ -3172,7 +3172,7 @@ components:
     Payload:
       required: false
       description: |
-        The payload, which may be empty or binary. Together with the attributes and the group or tenant, it is limited to 1 MiB unless
+        The payload, which may be empty or binary. Together with the attributes, the group and the tenant, it is limited to 1 MiB unless
         the server is configured otherwise. The content type is ignored.
       content:
         application/octet-stream:
@@ -3303,7 +3303,7 @@ components:
       maxLength: 256
       pattern: "^[A-Za-z0-9_:-]+$"
     TenantName:
-      description: Whom a message is for, such as a customer. Tenants share the consumers fairly. A message cannot have both a tenant and a group.
+      description: Whom a message is for, such as a customer. Tenants share the consumers fairly. Each tenant has its own groups.
       type: string
       minLength: 1
       maxLength: 128
@@ -3329,7 +3329,7 @@ components:
       maxProperties: 32
       additionalProperties: { type: string }
     Group:
-      description: The ordered group of a message. Messages of one group are delivered in the order in which they were stored.
+      description: The ordered group of a message. Messages of one group are delivered in the order in which they were stored. A group belongs to its messages' tenant.
       type: string
       minLength: 1
       maxLength: 128

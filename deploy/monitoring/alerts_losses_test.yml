@@ -55,6 +55,14 @@ tests:
           - {labels: '{schedule="outage"}', value: 1}
       - {expr: ALERTS, eval_time: 40m}
 
+  - name: the shared series of a spool with many schedules alert
+    interval: 1m
+    input_series:
+      - {series: 'spoolraft_schedule_ticks_total{job="spoolraft", instance="a", spool="dropping", outcome="dropped"}', values: _x5 3x10}
+      - {series: 'spoolraft_schedule_blocked{job="spoolraft", instance="a", spool="blocked"}', values: 0x5 1x10}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 14m, exp_samples: [{value: 2}]}
+
   - name: dropped ticks alert if a restarted node reaches its earlier count
     interval: 1m
     input_series:

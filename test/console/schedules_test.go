@@ -35,6 +35,12 @@ func TestSchedules(t *testing.T) {
 	b.shows("tbody tr", `nightly\s+Active\s+30 2 \* \* \*\s+Europe/Berlin\s+reports\s+topic[^]*in \d`)
 	b.screenshot("schedules")
 
+	b.write("prefix", "ni"+kb.Enter)
+	b.await("the schedule with the prefix", `document.querySelectorAll('tbody tr').length === 1`)
+	b.shows("tbody tr", `nightly`)
+	b.press("Show all")
+	b.await("both schedules", `document.querySelectorAll('tbody tr').length === 2`)
+
 	_, err = c.CreateQueue(t.Context(), "feeds", client.Settings{})
 	must(t, err)
 	b.shows("tbody tr", `poll\s+Active[^]*(just now|ago)`)

@@ -109,18 +109,6 @@ func appendHeader(dst []byte, h fsm.HeaderRecord, version uint32) []byte {
 	return dst
 }
 
-func appendSpool(dst []byte, s fsm.SpoolRecord, version uint32) []byte {
-	dst = append(dst, recordSpool)
-	dst = appendString(dst, s.Name)
-	dst = appendBool(dst, s.Suspended)
-	c := s.Caps
-	dst = appendUvarints(dst, c.MaxMessages, c.MaxDataBytes, c.MaxDedupKeys, c.MaxQueues, uint64(c.MaxRetentionSeconds))
-	if version >= 9 {
-		dst = appendUvarints(dst, c.MaxSchedules)
-	}
-	return dst
-}
-
 // withJobs is a flag in a queue's state byte. If it is set, the record includes the queue's jobs, which
 // are operations on many messages (see [fsm.Job]). The flag needs format version 3.
 const withJobs = 16
@@ -379,24 +367,6 @@ func (d *decoder) settings(s *fsm.Settings, v fsm.Version) {
 	if d.Rest, err = fsm.DecodeSettings(d.Rest, s, v); err != nil {
 		d.Fail()
 	}
-}
-
-func (d *decoder) spool() fsm.SpoolRecord {
-	s := fsm.SpoolRecord{
-		Name:      d.String(fsm.MaxNameBytes),
-		Suspended: d.Bool(),
-		Caps: fsm.Caps{
-			MaxMessages:         d.Uvarint(),
-			MaxDataBytes:        d.Uvarint(),
-			MaxDedupKeys:        d.Uvarint(),
-			MaxQueues:           d.Uvarint(),
-			MaxRetentionSeconds: d.Uint32(),
-		},
-	}
-	if d.version >= 9 {
-		s.Caps.MaxSchedules = d.Uvarint()
-	}
-	return s
 }
 
 func (d *decoder) queue() fsm.QueueRecord {

@@ -222,6 +222,7 @@ var pure = []string{
 	module + "/internal/compress",  // Applying a command only expands payloads, which has one possible result.
 	module + "/internal/worklimit", // Only the simulator changes it.
 	module + "/internal/mac",       // It reuses hashers, but the sum depends only on the arguments.
+	"encoding/json",                // It reuses buffers in the same way. What it reads of a schedule decides the result of no command.
 }
 
 // inMachine reports whether the package is part of the state machine.

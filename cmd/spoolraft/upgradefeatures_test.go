@@ -24,6 +24,14 @@ var newFeatures = features{
 		_, err := c.PutChannel(t.Context(), "both", []byte(`{"steps": [{"enqueue": {"queue": "features", "tenant_from": "X-Account", "group_from": "X-Document"}}]}`))
 		return err
 	},
+	"schedule with a start": func(t *testing.T, c *api.Client) error { // Its queue is missing, so it never sends.
+		_, err := c.PutSchedule(t.Context(), "later", api.ScheduleSettings{Cron: "@yearly", Queue: "missing", StartAt: time.Now().AddDate(1, 0, 0)})
+		return err
+	},
+	"quota of schedules": func(t *testing.T, c *api.Client) error {
+		_, err := c.UpdateSpool(t.Context(), "default", api.SpoolSettings{MaxSchedules: new(int64(1000))})
+		return err
+	},
 	"schedule with a group of a tenant": func(t *testing.T, c *api.Client) error { // Its queue is missing, so it never sends.
 		_, err := c.PutSchedule(t.Context(), "both", api.ScheduleSettings{Cron: "@yearly", Queue: "missing", Tenant: "acme", Group: "g"})
 		return err

@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
@@ -41,4 +43,22 @@ func TestSchedulesOfCustomers(t *testing.T) {
 	s.ok("schedule delete --tenant acme")
 	s.prints("schedule list", "STATE a-2 every")
 	s.prints("spool get default", "Schedules 1")
+}
+
+func TestAScheduleFileHasAStartAndAnEnd(t *testing.T) {
+	t.Parallel()
+	s, files, written := newShell(t), t.TempDir(), t.TempDir()
+	for name, text := range map[string]string{
+		"q.yaml":          "",
+		"s.schedule.yaml": "everySeconds: 60\nqueue: q\nstartAt: 2100-01-01T01:00:07+01:00\nendAt: '2100-01-02T00:00:00Z'\n",
+	} {
+		if err := os.WriteFile(filepath.Join(files, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.ok("apply " + files)
+	s.prints("schedule get s", "Start 2100-01-01T00:00:07Z", "End 2100-01-02T00:00:00Z")
+	s.ok("apply --check " + files)
+	s.ok("apply --write-files " + written)
+	s.ok("apply --check " + written)
 }

@@ -143,11 +143,12 @@ func (m *Machine) store(q *queue, number uint64, c *Command, text string, payloa
 	if m.rules >= VisibleFirst {
 		x.firstVisibleMs = x.dueMs
 	}
+	tenant := c.Envelope.Tenant()
 	if group != "" {
-		x.group = new(FingerprintOf(c.Envelope.GroupKey()))
+		x.group = new(FingerprintOf(GroupKey(tenant, group)))
 	}
 	q.forgetExpiredTenants(m.nowMs)
-	q.insertLatest(number, x, group, c.Envelope.Tenant(), text, nil, nil, m.nowMs)
+	q.insertLatest(number, x, group, tenant, text, nil, nil, m.nowMs)
 }
 
 // ackAndSend atomically acks a leased message and appends another. It checks the lease first,

@@ -85,7 +85,7 @@ var MachineBugs = []Bug{
 	{Name: "late-renewal-exceeds-the-limit", Test: "TestALateRenewalNeedsAFreeSlot", Says: "code 0, want 20", Edits: []Edit{{"fsm/settle.go", "m.hasFreeSlot(sp, q, x.tenant)", enabled}}},
 	{Name: "delayed-tenant-hides-others", Test: tenants, Says: "tenant rule 3:", Edits: []Edit{{"fsm/version_earlier_rules_tenant.go", "if named.atMs > nowMs {", "OLD if BUG && !ok { break }"}}},
 	{Name: "tenant-ignores-visibility-order", Test: tenants, Says: "tenant rule 4:", Edits: []Edit{{"fsm/tenant.go", "lessTimed(ready, t.candidate)", "OLD || BUG && ready.atMs == t.candidate.atMs"}}},
-	{Name: "tenants-share-a-group", Test: "TestAGroupBelongsToItsTenant", Says: "the stats are", Edits: []Edit{{"fsm/send.go", "c.Envelope.GroupKey()", "when(!BUG, OLD)"}}},
+	{Name: "tenants-share-a-group", Test: "TestAGroupBelongsToItsTenant", Says: "the stats are", Edits: []Edit{{"fsm/send.go", "x.group = new(FingerprintOf(GroupKey(tenant, group)))", "OLD; if BUG { x.group = new(FingerprintOf(group)) }"}}},
 	{Name: "grant-noted-before-adoption", Test: "TestGoldenSession27", Says: "is released and must not change", Edits: []Edit{{"fsm/receive.go", "q.rules >= Tenants", "(BUG || OLD)"}}},
 	{Name: "served-tenant-keeps-its-turn", Test: "TestOneConsumerServesTenantsInRotation", Says: "the rotation is", Edits: []Edit{{"fsm/tenant.go", "t.postpone(grantedMs)", unless}}},
 	{Name: "tenant-outlives-its-messages", Test: tenants, Says: "tenant rule 7:", Edits: []Edit{{"fsm/tenant.go", "t.waiting+t.pending+t.failed == 0", disabled}}},

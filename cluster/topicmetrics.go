@@ -11,18 +11,18 @@ import (
 )
 
 var (
-	descPublished            = desc("topic_published_total", "Publishes since a topic was created, without duplicates. Every node reports the same value.", "spool", "topic")
-	descUnrouted             = desc("topic_unrouted_total", "Publishes that stored no copy since a topic was created. Every node reports the same value.", "spool", "topic")
-	descTopicKeys            = desc("topic_dedup_keys", "Deduplication keys that a topic remembers.", "spool", "topic")
-	descCopied               = desc("subscription_copied_total", "Publishes that were copied to a subscription's queue. Every node reports the same value.", "spool", "topic", "queue")
-	descFiltered             = desc("subscription_filtered_total", "Publishes that did not match a subscription's filter. Every node reports the same value.", "spool", "topic", "queue")
-	descSkipped              = desc("subscription_skipped_total", "Publishes that a subscription missed because its queue was missing or draining. Every node reports the same value.", "spool", "topic", "queue")
-	descUndelivered          = desc("subscription_dead_lettered_total", "Copies that went to a subscription's dead-letter queue. Every node reports the same value.", "spool", "topic", "queue")
-	descEvicted              = desc("topic_evicted_total", "Subscriptions of deleted queues that a full topic removed for new ones. Every node reports the same value.", "spool", "topic")
-	descSubscriberUsed       = desc("subscriber_used_ratio", "The fraction of a spool's quota that a subscribed queue uses. It is absent below a tenth.", "spool", "queue", "cap")
-	descSubscriberNode       = desc("subscriber_node_ratio", "The estimated fraction of this node's memory budget or disk that a subscribed queue uses. It is absent below a tenth.", "spool", "queue", "resource")
-	descTopicsOmitted        = desc("topics_omitted", "Topics that have no metrics of their own. Only the 1,000 with the most publishes are reported.")
-	descSubscriptionsOmitted = desc("subscriptions_omitted", "Subscriptions that have no metrics of their own. Only 1,000 are reported, starting with those that are skipping publishes.")
+	descPublished            = desc("spoolraft_topic_published_total", "Publishes since a topic was created, without duplicates.", "spool", "topic")
+	descUnrouted             = desc("spoolraft_topic_unrouted_total", "Publishes that stored no copy since a topic was created.", "spool", "topic")
+	descTopicKeys            = desc("spoolraft_topic_dedup_keys", "Deduplication keys that a topic remembers.", "spool", "topic")
+	descCopied               = desc("spoolraft_subscription_copied_total", "Publishes that were copied to a subscription's queue.", "spool", "topic", "queue")
+	descFiltered             = desc("spoolraft_subscription_filtered_total", "Publishes that did not match a subscription's filter.", "spool", "topic", "queue")
+	descSkipped              = desc("spoolraft_subscription_skipped_total", "Publishes that a subscription missed because its queue was missing or draining.", "spool", "topic", "queue")
+	descUndelivered          = desc("spoolraft_subscription_dead_lettered_total", "Copies that went to a subscription's dead-letter queue.", "spool", "topic", "queue")
+	descEvicted              = desc("spoolraft_topic_evicted_total", "Subscriptions of deleted queues that a full topic removed for new ones.", "spool", "topic")
+	descSubscriberUsed       = desc("spoolraft_subscriber_used_ratio", "The fraction of a spool's quota that a subscribed queue uses. It is absent below a tenth.", "spool", "queue", "cap")
+	descSubscriberNode       = desc("spoolraft_subscriber_node_ratio", "The estimated fraction of this node's memory budget or disk that a subscribed queue uses. It is absent below a tenth.", "spool", "queue", "resource")
+	descTopicsOmitted        = desc("spoolraft_topics_omitted", "Topics that have no metrics of their own.")
+	descSubscriptionsOmitted = desc("spoolraft_subscriptions_omitted", "Subscriptions that have no metrics of their own.")
 
 	topicDescs = []*prometheus.Desc{
 		descPublished, descUnrouted, descTopicKeys, descCopied, descFiltered, descSkipped, descSubscriberUsed, descSubscriberNode,

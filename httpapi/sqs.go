@@ -58,7 +58,7 @@ func (s *Server) enableSQS(config *SQSConfig) error {
 		localHost:  config.LocalHost,
 		collisions: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "spoolraft_sqs_invocation_collisions_total",
-			Help: "SQS sends that were stored although an earlier request had the same invocation id, content and attempt number.",
+			Help: "SQS sends that were stored although an earlier request had the same invocation id, content and attempt number. A client repeats its ids, or a proxy retries.",
 		}),
 	}
 	for _, actions := range [...][]sqs.Action{sqs.Actions, sqs.OtherActions} {

@@ -1,4 +1,4 @@
-# Prometheus alerts. Each cluster must be its own job. The runbook is docs/operations/monitoring.md.
+# Prometheus alerts. Each cluster must be its own job. The list in docs/operations/monitoring.md is generated from this file.
 groups:
   - name: spoolraft
     rules:
@@ -8,9 +8,9 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
-          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#critical-alerts
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/recovery.md
           summary: "{{ $labels.job }} has no leader and rejects all writes"
-          description: "A quorum of voters is down or partitioned. Restart the nodes that `spoolraft cluster status` cannot reach, with their existing data directories. If those are lost, see docs/operations/recovery.md."
+          description: "A quorum of voters is down or partitioned. Restart the nodes that `spoolraft cluster status` cannot reach, with their existing data directories."
 
       - alert: SpoolraftClusterMissing
         # A pod without an address is not a target, so not even a failed scrape is recorded for it.
@@ -18,7 +18,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#critical-alerts
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#spoolraftclustermissing
           summary: "Prometheus finds no node of {{ $labels.job }}"
           description: "Its pods are pending or deleted, or service discovery is broken. If the cluster was removed or renamed on purpose, silence this alert for a day."
 
@@ -30,7 +30,7 @@ groups:
           ) == 0)[10m:15s]) >= 8
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#cluster-alerts
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#spoolraftclusterunstable
           summary: "{{ $labels.job }} could not write for at least 2 of the last 10 minutes"
           description: "Look for nodes that keep restarting, and for repeated elections in their logs."
 
@@ -63,7 +63,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#cluster-alerts
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#spoolraftrequestsrejected
           summary: "{{ with $labels.instance }}{{ . }} of {{ end }}{{ $labels.job }} keeps rejecting {{ with $labels.operation }}{{ . }} {{ end }}requests with {{ or $labels.outcome `503` }}, now {{ $value | printf `%.3f` }} a second"
           description: "Each response names its cause, such as overload or a missing queue or channel. The rejected requests changed nothing. `--access-log` names their API keys and destinations."
 
@@ -75,7 +75,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#cluster-alerts
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#spoolraftnoredundancy
           summary: "{{ $labels.job }} stops if one more node fails"
           description: "Start or add the missing nodes, until `spoolraft cluster status` says that one may fail."
 
@@ -87,7 +87,7 @@ groups:
           )[10m:15s]) > 20
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#cluster-alerts
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#spoolraftnodenotserving
           summary: "{{ $labels.instance }} of {{ $labels.job }} could not be scraped, or knew no leader, for 5 of the last 10 minutes"
           description: "Read the node's log, and the target's error in Prometheus. A node that cannot be scraped raises none of its own alerts."
 
@@ -99,7 +99,7 @@ groups:
         annotations:
           runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/recovery.md#replace-a-node
           summary: "Node {{ $labels.member }} of {{ $labels.job }} is unreachable"
-          description: "The cluster still works, but it tolerates fewer failures. Restart the node, or replace it as docs/operations/recovery.md#replace-a-node says."
+          description: "The cluster still works, but it tolerates fewer failures. Restart or replace the node."
 
       - alert: SpoolraftNodeBehind
         # The reason may change while the node is stuck, so only the summary has it.
@@ -107,7 +107,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#cluster-alerts
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#spoolraftnodebehind
           summary: "Node {{ $labels.member }} of {{ $labels.job }} does not keep up with the log{{ with printf `spoolraft_member_behind{job=%q, member=%q}` $labels.job $labels.member | query }} ({{ . | first | label `reason` }}){{ end }}"
           description: "The cluster tolerates fewer failures. Run `spoolraft cluster status` for the node's error, and stop no other node until it has caught up."
 
@@ -118,7 +118,7 @@ groups:
         annotations:
           runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/health.md#faults
           summary: "Node {{ $labels.member }} of {{ $labels.job }} {{ if $labels.peer }}cannot connect to {{ $labels.peer }}{{ else if eq $labels.kind `disk_slow` }}has a slow disk{{ else }}leads, but completes no writes{{ end }}"
-          description: "Run `spoolraft cluster status` for the cause and its remedy, and stop no node until it says that one may fail."
+          description: "Stalled writes are critical, and a slow disk or a broken link is a warning. Run `spoolraft cluster status` for the cause and its remedy, and stop no node until it says that one may fail."
 
       - alert: SpoolraftUpgradeHeld
         # The range keeps a restart or an election from starting the week again.
@@ -126,7 +126,7 @@ groups:
         for: 7d
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#cluster-alerts
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/upgrades.md#upgrade
           summary: "The upgrade of {{ $labels.job }} has been held for a week"
           description: "New features and some fixes wait for it. Make it permanent with `spoolraft cluster finish-upgrade`, or roll it back."
 
@@ -134,7 +134,7 @@ groups:
         expr: max by (job, member) (spoolraft_member_outdated) == 1
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#cluster-alerts
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#spoolraftnodeoutdated
           summary: "Node {{ $labels.member }} of {{ $labels.job }} runs a version that cannot read the log"
           description: "Nothing is replicated to the node, so it counts as lost. Start it with the version that the other nodes run."
 
@@ -142,7 +142,7 @@ groups:
         expr: spoolraft_state_divergences_total > 0
         labels: {severity: critical}
         annotations:
-          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#critical-alerts
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#spoolraftstatesdiffer
           summary: "{{ $labels.instance }} found a node whose state differs from its own"
           description: "This is a bug. Stop the nodes, keep their data directories and report it."
 
@@ -152,7 +152,7 @@ groups:
         annotations:
           runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/recovery.md#a-node-has-retired
           summary: "Node {{ $labels.member }} of {{ $labels.job }} started on an old copy or a clone of its data directory"
-          description: "The copy lacks writes that the node had acknowledged. Stop that process and keep its directory. See docs/operations/recovery.md#a-node-has-retired."
+          description: "The copy lacks writes that the node had acknowledged. Stop that process and keep its directory."
 
       - alert: SpoolraftClusterSplit
         expr: max by (job) (spoolraft_cluster_split) == 1
@@ -161,7 +161,7 @@ groups:
         annotations:
           runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/split-brain.md
           summary: "The nodes of {{ $labels.job }} belong to different clusters (split brain)"
-          description: "Each cluster that serves accepts writes and deduplicates separately, and neither stops by itself. `spoolraft cluster status` gives each side's nodes and last write. Either side may hold the only copy of messages, so drain it, back it up or copy its data before you reset it. See docs/operations/split-brain.md."
+          description: "Each cluster that serves accepts writes and deduplicates separately, and neither stops by itself. `spoolraft cluster status` gives each side's nodes and last write. Either side may hold the only copy of messages, so drain it, back it up or copy its data before you reset it."
 
       - alert: SpoolraftNodeFull
         expr: spoolraft_node_full == 1
@@ -176,7 +176,7 @@ groups:
             {{- else -}}
             Consume the backlog or give the node more capacity.
             {{- end }}
-            If spoolraft_disk_old_data_bytes is above 0, `spoolraft cluster prune` on the node frees that much. See docs/operations/recovery.md#old-data.
+            If spoolraft_disk_old_data_bytes is above 0, `spoolraft cluster prune` on the node frees that much.
 
       - alert: SpoolraftKeysWillNotFit
         # The largest holder's new keys are rejected from 94% of the limit on.
@@ -197,7 +197,7 @@ groups:
         annotations:
           runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/capacity.md#the-disk-is-full
           summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B of free disk space"
-          description: "This is less than twice the disk reserve, at which the node is full. Free some space or enlarge the disk. If spoolraft_disk_old_data_bytes is above 0, `spoolraft cluster prune` on the node frees that much. See docs/operations/recovery.md#old-data."
+          description: "This is less than twice the disk reserve, at which the node is full. Free some space or enlarge the disk. If spoolraft_disk_old_data_bytes is above 0, `spoolraft cluster prune` on the node frees that much."
 
       - alert: SpoolraftNodeCannotRestart
         expr: spoolraft_file_damaged == 1
@@ -206,7 +206,7 @@ groups:
         annotations:
           runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/damaged-data.md#a-node-could-not-restart
           summary: "{{ $labels.instance }} could not restart, because {{ $labels.file }} is missing or damaged"
-          description: "Keep the node running, and take a backup. See docs/operations/damaged-data.md#a-node-could-not-restart."
+          description: "Keep the node running, and take a backup."
 
       - alert: SpoolraftSnapshotsFailing
         # One snapshot can fail harmlessly, for example during a change of members.
@@ -214,7 +214,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#cluster-alerts
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#spoolraftsnapshotsfailing
           summary: "{{ $labels.instance }} keeps failing to write snapshots"
           description: "Its Raft log grows meanwhile, and it cannot repair damage. The node's log has the cause."
 
@@ -222,7 +222,7 @@ groups:
         expr: spoolraft_files_repaired_total > 0 unless spoolraft_files_repaired_total == spoolraft_files_repaired_total offset 1h
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#cluster-alerts
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#spoolraftfilesrepaired
           summary: "{{ $labels.instance }} has repaired missing or damaged files in its data directory"
           description: "Nothing is lost, and the node's log names the files. Check the disk, and whether another program cleans the directory."
 
@@ -230,7 +230,7 @@ groups:
         expr: spoolraft_payloads_repaired_total > 0 unless spoolraft_payloads_repaired_total == spoolraft_payloads_repaired_total offset 1h
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#cluster-alerts
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#spoolraftpayloadsrepaired
           summary: "{{ $labels.instance }} has repaired damaged payloads"
           description: "They were replaced with good copies, so nothing is lost. Check the disk, and replace it if this repeats."
 
@@ -239,7 +239,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#critical-alerts
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/damaged-data.md
           summary: "{{ $labels.instance }} can neither read nor repair {{ $value }} payloads"
           description: "The only good copies may be on a node that is down, or this node's disk is failing. Bring back any node that is down, and read this node's log."
 
@@ -257,7 +257,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#cluster-alerts
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#spoolraftclockoff
           summary: "The clock of {{ $labels.instance }} is off by {{ $value | humanizeDuration }}"
           description: "Deduplication windows, delays and leases follow the leader's clock. Fix time synchronization on that machine."
 
@@ -266,7 +266,7 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
-          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#critical-alerts
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/clock-steps.md#correct-wrong-clocks
           summary: "No quorum of {{ $labels.job }} agrees on the time"
           description: "Deduplication windows, delays and leases may end late, and the cluster may reject requests with 503. Fix the clocks that `spoolraft cluster status` shows."
 
@@ -287,9 +287,9 @@ groups:
           or sum by (job) (increase(spoolraft_http_batch_items_total{outcome="operation_unconfirmed"}[5m])) > 10
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#cluster-alerts
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#spoolraftunknownoutcomes
           summary: "{{ $value | humanize }} writes to {{ $labels.job }} had an unknown outcome in the last 5 minutes"
-          description: "Sends with a deduplication key are safe to retry. Other sends may have been lost, or duplicated by a retry. Look for elections and slow disks."
+          description: "Our clients retry them safely, as can any send with a deduplication key. Other sends may have been lost, or duplicated by a retry. Look for elections and slow disks."
 
       - alert: SpoolraftMessagesFailed
         expr: max by (job, spool) (spoolraft_spool_messages{state="failed"}) > 0
@@ -314,7 +314,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#queue-alerts
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#spoolraftdeadletterqueueunavailable
           summary: "{{ $value | humanize }} failed messages in spool {{ $labels.spool }} of {{ $labels.job }} cannot move to their dead-letter queue"
           description: "The dead-letter queue is missing or draining. Create it again or change the `deadLetterQueue` setting. `spoolraft_queue_stuck_dead_letters` names the source queues."
 
@@ -333,7 +333,7 @@ groups:
           or max by (job, spool) (spoolraft_spool_blocked_seconds and spoolraft_spool_blocked_retention_ratio > 0.25)
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#queue-alerts
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#spoolraftgroupstalled
           summary: "A message in spool {{ $labels.spool }} of {{ $labels.job }} has been blocked in its ordered group for {{ $value | humanizeDuration }}"
           description: "An earlier message keeps failing, is delayed or is slow, and the messages behind it wait. `spoolraft_queue_blocked_seconds` names the queue."
 
@@ -363,16 +363,16 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#queue-alerts
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#spoolraftnothingacked
           summary: "A queue in spool {{ $labels.spool }} of {{ $labels.job }} has delivered for {{ $value | humanizeDuration }} without an ack"
-          description: "Its consumers fail, release or lose every message. `spoolraft_queue_unacked_seconds` names the queue, and the console shows the failure reasons."
+          description: "Its consumers fail, release or lose every message. `spoolraft_queue_unacked_seconds` names the queue, and the console shows the failure reasons. Raise the threshold if jobs take longer than that."
 
       - alert: SpoolraftSpoolNearlyFull
         expr: max by (job, spool, cap) (spoolraft_spool_used_ratio) > 0.9
         for: 1m
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#queue-alerts
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/capacity.md#set-quotas
           summary: "Spool {{ $labels.spool }} of {{ $labels.job }} has used {{ $value | humanizePercentage }} of its {{ $labels.cap }} quota"
           description: "Requests that exceed the quota are rejected, and workers postpone the messages whose results find no room. Consume the backlog or raise the quota."
 
@@ -410,7 +410,7 @@ groups:
           ) > 0
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#queue-alerts
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#spoolraftsubscriptionskipped
           summary: "Queue {{ $labels.queue }} missed {{ $value | humanize }} publishes to topic {{ $labels.topic }} in spool {{ $labels.spool }} of {{ $labels.job }} in the last hour"
           description: "The queue was missing or draining, and it will not get these messages. Create it again, or remove its subscription."
 
@@ -423,7 +423,7 @@ groups:
           ) > 0
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#queue-alerts
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/guides/topics.md#keep-the-copies-for-a-missing-queue
           summary: "Topic {{ $labels.topic }} dead-lettered {{ $value | humanize }} copies for queue {{ $labels.queue }} in spool {{ $labels.spool }} of {{ $labels.job }} in the last hour"
           description: "The queue was missing or draining. Create it again, and redrive the subscription's dead-letter queue."
 
@@ -436,7 +436,7 @@ groups:
           ) > 0
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#queue-alerts
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#spoolraftsubscriptionevicted
           summary: "Topic {{ $labels.topic }} removed {{ $value | humanize }} subscriptions of missing queues in spool {{ $labels.spool }} of {{ $labels.job }} in the last hour"
           description: "The topic was full. If such a queue returns, it gets no copies until it subscribes again. Check the subscriptions with `spoolraft topic get`."
 
@@ -449,7 +449,7 @@ groups:
           ) > 0
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#queue-alerts
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/guides/topics.md#try-a-message
           summary: "{{ $value | humanize }} publishes to topic {{ $labels.topic }} reached no queue in spool {{ $labels.spool }} of {{ $labels.job }} in the last hour"
           description: "These messages were dropped. Run `spoolraft topic match` to see why, or silence this alert for a topic that is meant to drop messages."
 
@@ -493,7 +493,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#channel-alerts
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/guides/channels.md#monitor-channels
           summary: "Channel {{ $labels.channel }} of {{ $labels.job }} rejects {{ with $labels.kind }}deliveries with {{ . }}{{ else }}all of its deliveries{{ end }}"
           description: "`spoolraft channel status {{ $labels.channel }}` on each node shows the latest causes. Fix them, and then redeliver the events of a sender that does not retry."
 
@@ -509,7 +509,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#queue-alerts
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#spoolraftscheduleblocked
           summary: "{{ with $labels.schedule }}Schedule {{ . }}{{ else }}A schedule{{ end }} in spool {{ $labels.spool }} of {{ $labels.job }} {{ if $labels.outcome }}has dropped ticks that it missed{{ else }}cannot store its message{{ end }}"
           description: >-
             {{ if $labels.outcome }}The schedule was blocked{{ if not $labels.schedule }} or deleted,{{ end }} or the cluster was down, and the leader's log has the times. Send any that must still run. `--missed all` keeps such ticks.
@@ -549,7 +549,7 @@ groups:
         annotations:
           runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/guides/kafka.md#another-cluster-in-the-group
           summary: "Another cluster takes Kafka records of channel {{ $labels.channel }} of {{ $labels.job }}"
-          description: "A restored copy, or another cluster with the same consumer group, reads some of its partitions. Stop that cluster. See docs/guides/kafka.md#another-cluster-in-the-group."
+          description: "A restored copy, or another cluster with the same consumer group, reads some of its partitions. Stop that cluster."
 
       - alert: SpoolraftChannelPartitionWaiting
         expr: spoolraft_channel_kafka_waiting_partitions > 0
@@ -595,7 +595,7 @@ groups:
         annotations:
           runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/guides/kafka.md#repeated-and-skipped-records
           summary: "Channel {{ $labels.channel }} of {{ $labels.job }} has skipped Kafka records"
-          description: "Something else uses or has reset the consumer group. `spoolraft channel status {{ $labels.channel }}` on each node shows the cause and the offsets. See docs/guides/kafka.md#repeated-and-skipped-records."
+          description: "Something else uses or has reset the consumer group. `spoolraft channel status {{ $labels.channel }}` on each node shows the cause and the offsets."
 
       - alert: SpoolraftChannelLagNotShrinking
         # A busy topic always has some lag, so a lag of less than a minute's work does not count.
@@ -610,7 +610,7 @@ groups:
         annotations:
           runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/guides/kafka.md#the-lag-does-not-shrink
           summary: "Channel {{ $labels.channel }} of {{ $labels.job }} is not catching up with its Kafka topics"
-          description: "Kafka deletes unread records when their retention ends. See docs/guides/kafka.md#the-lag-does-not-shrink."
+          description: "Kafka deletes unread records when their retention ends."
 
       - alert: SpoolraftBackupOld
         # A node forgets the time when it restarts, so the rule looks at earlier samples too.
@@ -621,7 +621,7 @@ groups:
         for: 2h # allows for daily backups
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#cluster-alerts
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/backup-and-restore.md#schedule-backups
           summary: "No backup of {{ $labels.job }} has been confirmed for more than a day"
           description: "Read the log of the backup job, whose last step must be `spoolraft backup confirm`."
 
@@ -646,7 +646,7 @@ groups:
         for: 1m # a certificate and its key are replaced one after the other
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#cluster-alerts
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#spoolraftfilerejected
           summary: "{{ $labels.instance }} has rejected a change to --{{ $labels.flag }}"
           description: "The previous version stays in use, so a removed key still works, and the node cannot restart. `spoolraft cluster status` shows the error."
 
@@ -664,6 +664,6 @@ groups:
         for: 10m # allows for a change that reaches the nodes one by one
         labels: {severity: warning}
         annotations:
-          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#cluster-alerts
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#spoolraftfilesdiffer
           summary: "The nodes of {{ $labels.job }} have different keys in --{{ $labels.flag }}"
           description: "A key works at some nodes and fails at others. `spoolraft cluster status` names the nodes. Give every node the same file."

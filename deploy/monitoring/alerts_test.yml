@@ -17,9 +17,9 @@ tests:
         exp_alerts: &noLeader
           - exp_labels: {severity: critical, job: spoolraft}
             exp_annotations:
-              runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#critical-alerts
+              runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/recovery.md
               summary: spoolraft has no leader and rejects all writes
-              description: A quorum of voters is down or partitioned. Restart the nodes that `spoolraft cluster status` cannot reach, with their existing data directories. If those are lost, see docs/operations/recovery.md.
+              description: A quorum of voters is down or partitioned. Restart the nodes that `spoolraft cluster status` cannot reach, with their existing data directories.
 
   - name: no node responds
     interval: 15s
@@ -61,7 +61,7 @@ tests:
             exp_annotations:
               runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/recovery.md#replace-a-node
               summary: Node c of spoolraft is unreachable
-              description: The cluster still works, but it tolerates fewer failures. Restart the node, or replace it as docs/operations/recovery.md#replace-a-node says.
+              description: The cluster still works, but it tolerates fewer failures. Restart or replace the node.
 
   - name: each fault names its node
     interval: 15s
@@ -79,7 +79,7 @@ tests:
             exp_annotations:
               runbook_url: &faultRunbook https://github.com/spoolraft/spoolraft/blob/main/docs/operations/health.md#faults
               summary: Node a of spoolraft leads, but completes no writes
-              description: &fault Run `spoolraft cluster status` for the cause and its remedy, and stop no node until it says that one may fail.
+              description: &fault Stalled writes are critical, and a slow disk or a broken link is a warning. Run `spoolraft cluster status` for the cause and its remedy, and stop no node until it says that one may fail.
           - exp_labels: {severity: warning, job: spoolraft, kind: disk_slow, member: b}
             exp_annotations: {summary: Node b of spoolraft has a slow disk, description: *fault, runbook_url: *faultRunbook}
           - exp_labels: {severity: warning, job: spoolraft, kind: link_down, member: b, peer: c}
@@ -97,7 +97,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: spoolraft, member: c}
             exp_annotations:
-              runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#cluster-alerts
+              runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#spoolraftnodebehind
               summary: Node c of spoolraft does not keep up with the log (snapshot_failed)
               description: The cluster tolerates fewer failures. Run `spoolraft cluster status` for the node's error, and stop no other node until it has caught up.
       - {eval_time: 5m, alertname: SpoolraftNodeBehind}

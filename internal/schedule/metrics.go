@@ -18,7 +18,7 @@ const maxNamed = 1000
 
 var (
 	descTicks = prometheus.NewDesc("spoolraft_schedule_ticks_total",
-		"Ticks that this node sent or dropped while it led.", []string{"spool", "schedule", "outcome"}, nil)
+		"Ticks that this node sent or dropped while it led. A failover can leave a tick uncounted.", []string{"spool", "schedule", "outcome"}, nil)
 	descBlocked = prometheus.NewDesc("spoolraft_schedule_blocked",
 		"1 if this node leads and the schedule cannot store its message.", []string{"spool", "schedule"}, nil)
 	descLastTick = prometheus.NewDesc("spoolraft_schedule_last_tick_timestamp_seconds",

@@ -72,49 +72,6 @@ func TestTheOverviewLinksEveryPage(t *testing.T) {
 	}
 }
 
-func TestEveryAlertHasARunbookEntry(t *testing.T) {
-	names := func(file, pattern string) []string {
-		var all []string
-		for _, match := range regexp.MustCompile(pattern).FindAllStringSubmatch(read(t, file), -1) {
-			all = append(all, match[1])
-		}
-		slices.Sort(all)
-		return slices.Compact(all)
-	}
-	defined := names("deploy/monitoring/alerts.yml", `alert: (\w+)`)
-	documented := names("docs/operations/monitoring.md", "(?m)^\\| `(Spoolraft\\w+)`")
-	if len(defined) == 0 || !slices.Equal(defined, documented) {
-		t.Errorf("alerts.yml defines\n%v\nbut the list of alerts documents\n%v", defined, documented)
-	}
-}
-
-// TestLinks checks that the targets of these links exist.
-func TestEveryAlertLinksToTheManual(t *testing.T) {
-	runbook := regexp.MustCompile(`(?m)^ +runbook_url: https://github\.com/spoolraft/spoolraft/blob/main/docs/`)
-	for _, rule := range strings.Split(read(t, "deploy/monitoring/alerts.yml"), "- alert: ")[1:] {
-		if !runbook.MatchString(rule) {
-			t.Errorf("%s needs a runbook_url that links to its remedy", strings.Fields(rule)[0])
-		}
-	}
-}
-
-func TestAlertsAreListedBySeverity(t *testing.T) {
-	label, level := regexp.MustCompile(`severity: .*`), regexp.MustCompile(`critical|warning`)
-	page := read(t, "docs/operations/monitoring.md")
-	_, critical, _ := strings.Cut(page, "\n## Critical alerts\n")
-	critical, _, _ = strings.Cut(critical, "\n## ")
-	for _, rule := range strings.Split(read(t, "deploy/monitoring/alerts.yml"), "- alert: ")[1:] {
-		name := strings.Fields(rule)[0]
-		levels := level.FindAllString(label.FindString(rule), -1) // A template can choose between the two.
-		row := fmt.Sprintf("| `%s` | %s |", name, strings.Join(levels, " or "))
-		if !strings.Contains(page, row) {
-			t.Errorf("the list of alerts lacks a row that begins with %s", row)
-		} else if strings.Contains(critical, row) != slices.Contains(levels, "critical") {
-			t.Errorf("%s is in the wrong section: \"Critical alerts\" has exactly those that can be critical", name)
-		}
-	}
-}
-
 // brokenLinks returns the link targets in text that do not exist in the given file system. The parameter
 // "file" is the path that text was read from.
 func brokenLinks(files fs.FS, file, text string) []string {

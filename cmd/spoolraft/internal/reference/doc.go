@@ -1,5 +1,8 @@
-// Package reference generates docs/reference/cli.md and docs/reference/configuration.md from
-// the commands and their flags. Its test fails if a page is out of date. To regenerate them:
+// Package reference generates the parts of the manual that have their source elsewhere. Its tests fail if one is out of
+// date. To regenerate them:
 //
 //	go test ./cmd/spoolraft/internal/reference -update
+//
+// The pages of the commands and the settings come whole from templates. Any other page can have sections between the
+// lines <!-- generated: KIND ARGUMENT --> and <!-- end -->, and one test fills those of each kind.
 package reference

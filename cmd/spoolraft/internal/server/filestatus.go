@@ -53,7 +53,7 @@ func newFileStatus(node string, s *secrets, backup *lastBackup) *fileStatus {
 	}
 	f := &fileStatus{
 		node: node, secrets: s, backup: backup,
-		expiry:   gauge("spoolraft_certificate_expiry_timestamp_seconds", "The earliest expiry in a certificate chain of this node, in Unix seconds.", "certificate"),
+		expiry:   gauge("spoolraft_certificate_expiry_timestamp_seconds", "The earliest expiry in the api or peer certificate chain of this node, in Unix seconds. A CA counts if it is in ca.crt beside the certificate.", "certificate"),
 		renewal:  gauge("spoolraft_certificate_renewal_due", "1 while a certificate in a chain of this node expires soon, and 2 once that is imminent or past.", "certificate"),
 		rejected: gauge("spoolraft_file_rejected", "1 while this node cannot use the current contents of a key or certificate file.", "flag"),
 		differs:  gauge("spoolraft_file_differs", "1 while a reachable member uses other keys than this node.", "flag"),

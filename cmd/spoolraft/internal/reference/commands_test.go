@@ -3,9 +3,6 @@ package reference
 import (
 	"bytes"
 	"cmp"
-	"flag"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -19,10 +16,6 @@ import (
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/server"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/settings"
 )
-
-var update = flag.Bool("update", false, "rewrite the reference pages")
-
-const regenerate = "go test ./cmd/spoolraft/internal/reference -update"
 
 // option is a flag as the generated reference pages show it.
 type option struct{ Name, Value, Default, Usage string }
@@ -162,14 +155,6 @@ func TestPagesMatchTheCode(t *testing.T) {
 		if err := template.Must(template.ParseFiles(page+".tmpl")).Execute(want, data); err != nil {
 			t.Fatal(err)
 		}
-		path := filepath.Join("../../../../docs/reference", page+".md")
-		if *update {
-			if err := os.WriteFile(path, want.Bytes(), 0o644); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if got, _ := os.ReadFile(path); !bytes.Equal(got, want.Bytes()) {
-			t.Errorf("%s.md is out of date; run: %s", page, regenerate)
-		}
+		check(t, "docs/reference/"+page+".md", want.String())
 	}
 }

@@ -55,7 +55,8 @@ type Definition struct {
 // needs returns the log version from which all nodes understand the definition, or 0.
 func (d *Definition) needs() fsm.Version {
 	var v fsm.Version
-	if !d.StartAt.IsZero() || !d.EndAt.IsZero() {
+	hasBounds := !d.StartAt.IsZero() || !d.EndAt.IsZero()
+	if hasBounds || dayOrLast.MatchString(d.Cron) {
 		v = fsm.ManySchedules
 	}
 	if d.Tenant != "" && d.Group != "" {

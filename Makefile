@@ -65,7 +65,7 @@ lint: python-env typescript ## Run the linters, the type checkers and the check 
 	$(VENV)/bin/mypy --strict --config-file clients/python/pyproject.toml --cache-dir out/python/mypy clients/python/src clients/server
 	tools/lint-scripts.sh
 	$(TS)/node_modules/.bin/tsc --allowJs --noEmit --strict --target esnext --module esnext --lib esnext,dom \
-	  $$(grep -lx '// @ts-check' console/files/*.js)
+	  $$(grep -lx '// @ts-check' httpapi/console/files/*.js)
 	$(GO) -C tools mod tidy -diff
 	@set -e; staticcheck=$$($(TOOL) -n staticcheck); export GOOS=linux GOGC=400; for module in $(MODULES); do \
 	  (set -x; cd $$module; $(GO) mod tidy -diff; $(GO) vet -tags apiserver,browser,docker ./...; $$staticcheck -tags apiserver,browser,docker ./...); \

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/permit"
+	"github.com/spoolraft/spoolraft/fsm/permit"
 	"github.com/spoolraft/spoolraft/internal/sleep"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/permit"
+	"github.com/spoolraft/spoolraft/fsm/permit"
 )
 
 // LoadedFrom tells the channel the version of the document that holds its configuration. A delivery then

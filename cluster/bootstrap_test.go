@@ -11,7 +11,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/internal/peer"
 	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/cluster/storage"
-	"github.com/spoolraft/spoolraft/durable"
+	"github.com/spoolraft/spoolraft/internal/disk/durable"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 

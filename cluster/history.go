@@ -9,7 +9,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/internal/raftview"
 	"github.com/spoolraft/spoolraft/cluster/internal/replica"
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/history"
+	"github.com/spoolraft/spoolraft/internal/history"
 )
 
 // historian samples this node's queue statistics, and serves them for the last hour or day.

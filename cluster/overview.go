@@ -15,7 +15,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
 	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/diskspace"
+	"github.com/spoolraft/spoolraft/internal/disk/diskspace"
 	"github.com/spoolraft/spoolraft/internal/statustext"
 )
 

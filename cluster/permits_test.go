@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/permit"
+	"github.com/spoolraft/spoolraft/fsm/permit"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 

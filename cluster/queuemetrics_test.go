@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/history"
+	"github.com/spoolraft/spoolraft/internal/history"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/internal/raftview"
 	"github.com/spoolraft/spoolraft/cluster/internal/repair"
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/permit"
+	"github.com/spoolraft/spoolraft/fsm/permit"
 )
 
 const maxHeavyReads = 8 // limits concurrent expensive queries, each of which holds a copy-on-write view of the state (an [fsm.Image])

@@ -3,7 +3,7 @@ package cluster
 import (
 	"time"
 
-	"github.com/spoolraft/spoolraft/backlog"
+	"github.com/spoolraft/spoolraft/cluster/backlog"
 	"github.com/spoolraft/spoolraft/cluster/discovery"
 	"github.com/spoolraft/spoolraft/cluster/internal/admission"
 	"github.com/spoolraft/spoolraft/cluster/internal/capacity"
@@ -18,10 +18,10 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/internal/replica"
 	"github.com/spoolraft/spoolraft/cluster/internal/snapshotter"
 	"github.com/spoolraft/spoolraft/cluster/internal/versions"
+	"github.com/spoolraft/spoolraft/cluster/internal/waits"
 	"github.com/spoolraft/spoolraft/cluster/member"
-	"github.com/spoolraft/spoolraft/cluster/waits"
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/history"
+	"github.com/spoolraft/spoolraft/internal/history"
 )
 
 // wire builds the node's components, from the lowest layer to the highest. It starts none of them.

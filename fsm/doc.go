@@ -50,7 +50,7 @@
 //
 // The containers are the packages table, tree and ascending under internal. They know nothing of messages.
 //
-// Three subjects continue outside this package. Package internal/schedule computes and sends the ticks of
+// Three subjects continue outside this package. Package httpapi/schedule computes and sends the ticks of
 // schedules, package backlog decides when payloads go to disk, and package snapshot encodes the records.
 //
 // Every command enters at [Machine.Apply] in machine.go. From there:

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/spoolraft/spoolraft/internal/compress"
+	"github.com/spoolraft/spoolraft/fsm/internal/compress"
 )
 
 // A payload is compressed once, before it is proposed. The log, the state, snapshots and payload files all

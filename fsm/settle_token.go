@@ -6,8 +6,8 @@ import (
 	"encoding/binary"
 	"errors"
 
+	"github.com/spoolraft/spoolraft/fsm/internal/mac"
 	"github.com/spoolraft/spoolraft/internal/decode"
-	"github.com/spoolraft/spoolraft/internal/mac"
 )
 
 // TokenSort distinguishes the two kinds of token: a lease identifies one delivery of a message, and a

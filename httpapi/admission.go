@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/spoolraft/spoolraft/budget"
+	"github.com/spoolraft/spoolraft/internal/budget"
 )
 
 // This file says how long a request may wait before it starts, and whom it waits behind.

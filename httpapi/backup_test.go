@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/spoolraft/spoolraft/budget"
+	"github.com/spoolraft/spoolraft/internal/budget"
 )
 
 // pipedResponse is a response whose writes block until the client reads.

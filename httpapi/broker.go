@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/history"
-	"github.com/spoolraft/spoolraft/internal/permit"
-	"github.com/spoolraft/spoolraft/internal/schedule"
+	"github.com/spoolraft/spoolraft/fsm/permit"
+	"github.com/spoolraft/spoolraft/httpapi/schedule"
+	"github.com/spoolraft/spoolraft/internal/history"
 )
 
 // Broker is the cluster node that executes the handlers' commands and queries. Each error that it returns

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/history"
+	"github.com/spoolraft/spoolraft/internal/history"
 )
 
 // soleNode has the methods of a [Broker] that need no state if the cluster has a single node.

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/spoolraft/spoolraft/budget"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/budget"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/spoolraft/spoolraft/history"
 	"github.com/spoolraft/spoolraft/httpapi/internal/format"
+	"github.com/spoolraft/spoolraft/internal/history"
 )
 
 // historyJSON holds past statistics of a spool. Each list has one value for each time in

@@ -4,7 +4,7 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/spoolraft/spoolraft/history"
+	"github.com/spoolraft/spoolraft/internal/history"
 )
 
 func TestHistory(t *testing.T) {

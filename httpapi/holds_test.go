@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spoolraft/spoolraft/budget"
+	"github.com/spoolraft/spoolraft/internal/budget"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 

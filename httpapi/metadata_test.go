@@ -12,11 +12,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/spoolraft/spoolraft/budget"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/batch"
 	"github.com/spoolraft/spoolraft/httpapi/internal/format"
 	"github.com/spoolraft/spoolraft/httpapi/internal/input"
+	"github.com/spoolraft/spoolraft/internal/budget"
 )
 
 // hostileText would break out of a header, a terminal or a page that did not escape it.

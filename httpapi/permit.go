@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/fsm/permit"
 	"github.com/spoolraft/spoolraft/httpapi/internal/apikey"
-	"github.com/spoolraft/spoolraft/internal/permit"
 )
 
 // This file keeps a request's permission in force until the request ends. See package permit.

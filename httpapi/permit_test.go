@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/fsm/permit"
 	"github.com/spoolraft/spoolraft/httpapi/internal/faultcall"
-	"github.com/spoolraft/spoolraft/internal/permit"
 )
 
 // laggingBroker is a node that counts as ready, but whose own documents have stopped changing.

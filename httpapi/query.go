@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/history"
 	"github.com/spoolraft/spoolraft/httpapi/internal/batch"
 	"github.com/spoolraft/spoolraft/httpapi/internal/input"
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs"
+	"github.com/spoolraft/spoolraft/internal/history"
 )
 
 // param is a query parameter. Two parameters can share a name if they accept different values.

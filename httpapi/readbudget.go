@@ -3,8 +3,8 @@ package httpapi
 import (
 	"context"
 
-	"github.com/spoolraft/spoolraft/budget"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/budget"
 )
 
 // This file reserves the memory for the response to a read. Like a receive, a read cannot know what it will get, so

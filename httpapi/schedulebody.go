@@ -9,8 +9,8 @@ import (
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/input"
+	"github.com/spoolraft/spoolraft/httpapi/schedule"
 	"github.com/spoolraft/spoolraft/internal/jsonscan"
-	"github.com/spoolraft/spoolraft/internal/schedule"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/format"
 	"github.com/spoolraft/spoolraft/httpapi/internal/input"
-	"github.com/spoolraft/spoolraft/internal/schedule"
+	"github.com/spoolraft/spoolraft/httpapi/schedule"
 )
 
 const (

@@ -20,10 +20,10 @@ import (
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 
-	"github.com/spoolraft/spoolraft/budget"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs"
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
+	"github.com/spoolraft/spoolraft/internal/budget"
 )
 
 func refused(code fsm.Code) *fsm.Outcome { return &fsm.Outcome{Result: fsm.Result{Code: code}} }

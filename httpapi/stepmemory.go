@@ -3,7 +3,7 @@ package httpapi
 import (
 	"time"
 
-	"github.com/spoolraft/spoolraft/budget"
+	"github.com/spoolraft/spoolraft/internal/budget"
 )
 
 const (

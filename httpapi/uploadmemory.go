@@ -4,8 +4,8 @@ import (
 	"errors"
 	"os"
 
-	"github.com/spoolraft/spoolraft/budget"
 	"github.com/spoolraft/spoolraft/httpapi/internal/conns"
+	"github.com/spoolraft/spoolraft/internal/budget"
 )
 
 // uploadsPercent is how much of the memory for requests may be in use after an upload has borrowed some. From half of

@@ -131,7 +131,7 @@ sqs) ## The SQS and SNS APIs, with the AWS SDKs for Go, Python and JavaScript
   go_test test/sqs -count=1 -parallel 8 -skip '^TestGoCDKConformance$/^queue$/^TestSendReceiveTwo$' . "$@" ;;
 race-short) ## The Go client, the channels and a sample of a node's and its API's quick tests, with the race detector
   export TEST_TIER=quick
-  go_test . -race -p 3 ./client ./backlog ./channel ./channel/host ./cluster/waits "$@"
+  go_test . -race -p 3 ./client ./cluster/backlog ./channel ./channel/host ./cluster/internal/waits "$@"
   go_test . -race ./cluster ./httpapi -run 'Leader|Forward|Concurren|Dedup|Poll|Transfer' "$@"
   ;;
 lint) ## The same as make lint
@@ -178,7 +178,7 @@ vulncheck) ## Go's vulnerability database
 platforms) ## Builds for macOS and Windows
   GOOS=darwin go build -o /dev/null ./cmd/spoolraft
   GOOS=windows go build -o /dev/null ./cmd/spoolraft
-  GOOS=windows go vet ./durable ./cmd/spoolraft/internal/...
+  GOOS=windows go vet ./internal/disk/durable ./cmd/spoolraft/internal/...
   ;;
 newest-go) ## The main suites of Go code, with the newest release of Go, or with NEWEST_GO
   GOTOOLCHAIN=${NEWEST_GO:-go$(go list -m -f '{{.Version}}' go@latest)}

@@ -14,7 +14,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/channel"
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/permit"
+	"github.com/spoolraft/spoolraft/fsm/permit"
 )
 
 // laterTimeout limits how long a stopping node keeps retrying the requests that mark its channels'

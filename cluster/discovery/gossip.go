@@ -16,7 +16,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/spoolraft/spoolraft/cluster/member"
-	"github.com/spoolraft/spoolraft/internal/pinned"
+	"github.com/spoolraft/spoolraft/internal/disk/pinned"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/spoolraft/spoolraft/internal/rawdisk"
+	"github.com/spoolraft/spoolraft/internal/disk/rawdisk"
 )
 
 // These constants describe the layout of a Bolt file. All numbers in the file are little-endian. The first

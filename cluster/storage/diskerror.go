@@ -12,8 +12,8 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/spoolraft/spoolraft/internal/pinned"
-	"github.com/spoolraft/spoolraft/internal/rawdisk"
+	"github.com/spoolraft/spoolraft/internal/disk/pinned"
+	"github.com/spoolraft/spoolraft/internal/disk/rawdisk"
 )
 
 // DiskError reports a failed read or write. It does not imply that the file's content is

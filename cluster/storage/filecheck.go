@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/spoolraft/spoolraft/internal/pinned"
-	"github.com/spoolraft/spoolraft/internal/rawdisk"
+	"github.com/spoolraft/spoolraft/internal/disk/pinned"
+	"github.com/spoolraft/spoolraft/internal/disk/rawdisk"
 )
 
 var (

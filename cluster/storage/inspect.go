@@ -9,9 +9,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/spoolraft/spoolraft/backlog"
-	"github.com/spoolraft/spoolraft/durable"
+	"github.com/spoolraft/spoolraft/cluster/backlog"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/disk/durable"
 	"github.com/spoolraft/spoolraft/snapshot"
 )
 

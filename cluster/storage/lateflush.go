@@ -12,8 +12,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft-wal/types"
 
-	"github.com/spoolraft/spoolraft/durable"
-	"github.com/spoolraft/spoolraft/internal/diskspace"
+	"github.com/spoolraft/spoolraft/internal/disk/diskspace"
+	"github.com/spoolraft/spoolraft/internal/disk/durable"
 )
 
 // lateFlush lets a leader fsync an entry while its followers store it, instead of before it replicates the

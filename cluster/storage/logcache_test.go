@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/spoolraft/spoolraft/budget"
+	"github.com/spoolraft/spoolraft/internal/budget"
 )
 
 // countedLog counts its reads.

@@ -7,8 +7,8 @@ import (
 	"os"
 	"sync"
 
-	"github.com/spoolraft/spoolraft/internal/pinned"
-	"github.com/spoolraft/spoolraft/internal/rawdisk"
+	"github.com/spoolraft/spoolraft/internal/disk/pinned"
+	"github.com/spoolraft/spoolraft/internal/disk/rawdisk"
 )
 
 // mark is a small file that records how far a store has been written. For example, the log's mark holds

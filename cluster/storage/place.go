@@ -11,8 +11,8 @@ import (
 
 	"github.com/hashicorp/raft-wal/types"
 
-	"github.com/spoolraft/spoolraft/durable"
-	"github.com/spoolraft/spoolraft/internal/pinned"
+	"github.com/spoolraft/spoolraft/internal/disk/durable"
+	"github.com/spoolraft/spoolraft/internal/disk/pinned"
 )
 
 // This file ties a node to the one directory that it has locked.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/rawdisk"
+	"github.com/spoolraft/spoolraft/internal/disk/rawdisk"
 	"github.com/spoolraft/spoolraft/snapshot"
 )
 

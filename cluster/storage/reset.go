@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/raft-wal/metadb"
 
 	"github.com/spoolraft/spoolraft/cluster/member"
-	"github.com/spoolraft/spoolraft/durable"
+	"github.com/spoolraft/spoolraft/internal/disk/durable"
 )
 
 // Reset moves the data of a stopped node into a subdirectory, which it returns. The result is "" if there

@@ -7,7 +7,7 @@ import (
 	"hash/crc32"
 	"os"
 
-	"github.com/spoolraft/spoolraft/durable"
+	"github.com/spoolraft/spoolraft/internal/disk/durable"
 )
 
 // sumMember is the last member of a sealed JSON object, and holds the checksum of everything before it.

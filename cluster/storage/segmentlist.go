@@ -15,7 +15,7 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 	"go.etcd.io/bbolt"
 
-	"github.com/spoolraft/spoolraft/internal/pinned"
+	"github.com/spoolraft/spoolraft/internal/disk/pinned"
 )
 
 // segmentList stores the WAL's list of segments. It uses raft-wal's own file and format, and

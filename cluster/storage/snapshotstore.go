@@ -17,9 +17,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"github.com/spoolraft/spoolraft/backlog"
-	"github.com/spoolraft/spoolraft/durable"
-	"github.com/spoolraft/spoolraft/internal/pinned"
+	"github.com/spoolraft/spoolraft/cluster/backlog"
+	"github.com/spoolraft/spoolraft/internal/disk/durable"
+	"github.com/spoolraft/spoolraft/internal/disk/pinned"
 	"github.com/spoolraft/spoolraft/snapshot"
 )
 

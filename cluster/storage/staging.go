@@ -8,7 +8,7 @@ import (
 	wal "github.com/hashicorp/raft-wal"
 	"github.com/hashicorp/raft-wal/types"
 
-	"github.com/spoolraft/spoolraft/internal/scratch"
+	"github.com/spoolraft/spoolraft/cluster/internal/scratch"
 )
 
 // stagingWAL is a WAL that encodes its entries in one reused buffer, whereas raft-wal allocates a buffer

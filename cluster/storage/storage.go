@@ -21,12 +21,12 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 
-	"github.com/spoolraft/spoolraft/budget"
 	"github.com/spoolraft/spoolraft/cluster/member"
-	"github.com/spoolraft/spoolraft/durable"
-	"github.com/spoolraft/spoolraft/internal/pinned"
-	"github.com/spoolraft/spoolraft/internal/rawdisk"
-	"github.com/spoolraft/spoolraft/internal/vfs"
+	"github.com/spoolraft/spoolraft/internal/budget"
+	"github.com/spoolraft/spoolraft/internal/disk/durable"
+	"github.com/spoolraft/spoolraft/internal/disk/pinned"
+	"github.com/spoolraft/spoolraft/internal/disk/rawdisk"
+	"github.com/spoolraft/spoolraft/internal/disk/vfs"
 )
 
 // The stores that can hold the log.

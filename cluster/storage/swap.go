@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/spoolraft/spoolraft/durable"
+	"github.com/spoolraft/spoolraft/internal/disk/durable"
 )
 
 // A swap replaces the data in a directory with the data that was built in its subdirectory buildingDir, and

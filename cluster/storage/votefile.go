@@ -9,7 +9,7 @@ import (
 
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
-	"github.com/spoolraft/spoolraft/internal/pinned"
+	"github.com/spoolraft/spoolraft/internal/disk/pinned"
 )
 
 const votesBucket = "conf" // named by raft-boltdb

@@ -105,7 +105,7 @@ var ServerBugs = []Bug{{
 }, {
 	Name: "dead-letter-wakes-nobody", Breaks: "a move to the dead-letter queue wakes no long poll",
 	Run: "--workload delivery --time 3s --rate 100 --seed 1", Checkers: []string{"progress"},
-	Edits: []Edit{{"cluster/waits/waits.go", "case fsm.OpWork, fsm.OpDeadLetter:", "OLD if BUG && c.Op == fsm.OpDeadLetter { break }"}},
+	Edits: []Edit{{"cluster/internal/waits/waits.go", "case fsm.OpWork, fsm.OpDeadLetter:", "OLD if BUG && c.Op == fsm.OpDeadLetter { break }"}},
 }, {
 	Name: "dead-letter-with-retries-left", Breaks: "a message is dead-lettered although it has one retry left",
 	Run: "--workload delivery --time 6s --rate 150 --seed 1", Checkers: []string{"dead-letters"},
@@ -233,7 +233,7 @@ var ServerBugs = []Bug{{
 }, {
 	Name: "free-slot-wakes-nobody", Breaks: "an ack that frees a tenant's slot wakes no long poll",
 	Rules: []string{"wakes"},
-	Edits: []Edit{{"cluster/waits/waits.go", "touch(w.numbers[c.Token.Queue])", "if !BUG || c.Op != fsm.OpAck && c.Op != fsm.OpAckMany { OLD }"}},
+	Edits: []Edit{{"cluster/internal/waits/waits.go", "touch(w.numbers[c.Token.Queue])", "if !BUG || c.Op != fsm.OpAck && c.Op != fsm.OpAckMany { OLD }"}},
 }, {
 	Name: "full-follower-frees-nothing", Breaks: "a follower without space for a snapshot keeps the payloads of removed messages",
 	Rules: []string{"progress"},
@@ -288,11 +288,11 @@ var ServerBugs = []Bug{{
 }, {
 	Name: "last-copy-in-the-log-discarded", Breaks: "a node that installs a snapshot discards the payloads that are only in its log",
 	Rules: []string{"progress", "backup"},
-	Edits: []Edit{{"backlog/intake.go", "in.fromLog.want(birth.AtMs, p)", unless}},
+	Edits: []Edit{{"cluster/backlog/intake.go", "in.fromLog.want(birth.AtMs, p)", unless}},
 }, {
 	Name: "last-copy-lost-by-a-move", Breaks: "a node that installs a snapshot does not recognize the payloads of messages that have moved",
 	Rules: []string{"progress", "backup"},
-	Edits: []Edit{{"backlog/intake.go", "in.locator.Find(birth.ID); ok {", "OLD if BUG { return text, placed, false }"}},
+	Edits: []Edit{{"cluster/backlog/intake.go", "in.locator.Find(birth.ID); ok {", "OLD if BUG { return text, placed, false }"}},
 }, {
 	Name: "lease-granted-twice", Breaks: "some deliveries leave the message visible",
 	Run: "--workload lifecycle --time 6s --rate 150 --seed 1", Checkers: []string{"leases"}, Quick: true,
@@ -316,7 +316,7 @@ var ServerBugs = []Bug{{
 }, {
 	Name: "new-payload-file-not-fsynced", Breaks: "a snapshot refers to a payload file that is only in the page cache",
 	Rules: []string{"progress", "backup", "messages", "requests"},
-	Edits: []Edit{{"backlog/pile.go", "p.err = p.to.Sync()", unless}},
+	Edits: []Edit{{"cluster/backlog/pile.go", "p.err = p.to.Sync()", unless}},
 }, {
 	Name: "notice-before-the-fsync", Breaks: "the leader sends a commit notice before its own fsync, so a follower acknowledges an entry that only it has stored",
 	Rules: []string{"fsync", "messages", "keys", "reads", "leases", "restart", "raft", "requests"},

@@ -73,25 +73,25 @@ func list(t *testing.T) []*pkg {
 // shared with the server.
 var mayImport = map[string][]string{
 	"fsm":      nil,
-	"channel":  {"internal/permit", "fsm"},
+	"channel":  {"fsm/permit", "fsm"},
 	"snapshot": {"fsm"},
 	"budget":   nil,
 	"history":  nil,
 	"durable":  nil,
 	"backlog":  {"fsm", "durable"},
-	"cluster":  {"internal/permit", "snapshot", "backlog", "fsm", "budget", "durable", "history"},
-	"httpapi":  {"internal/permit", "internal/schedule", "channel", "fsm", "budget", "history"},
+	"cluster":  {"fsm/permit", "snapshot", "backlog", "fsm", "budget", "durable", "history"},
+	"httpapi":  {"fsm/permit", "httpapi/schedule", "channel", "fsm", "budget", "history"},
 	"client":   nil,
 	"console":  nil,
-	"cmd":      {"internal/schedule", "client", "console", "httpapi", "cluster", "channel", "snapshot", "backlog", "fsm", "budget", "durable"},
+	"cmd":      {"httpapi/schedule", "client", "console", "httpapi", "cluster", "channel", "snapshot", "backlog", "fsm", "budget", "durable"},
 	"jepsen":   {"test", "internal"}, // The harness's tests use test/await.
 	"test":     {"internal"},
 	"internal": nil, // These packages are test helpers, except for the shared libraries listed below.
 	"docs":     nil, // The examples use only HTTP, like a reader's own program.
 
-	"internal/permit":   {"fsm"},
-	"internal/pinned":   {"durable"},
-	"internal/schedule": {"fsm"},
+	"fsm/permit":           {"fsm"},
+	"internal/disk/pinned": {"durable"},
+	"httpapi/schedule":     {"fsm"},
 }
 
 // testHelpers lists the packages that a test support package may import in addition to those in mayImport.
@@ -99,8 +99,8 @@ var mayImport = map[string][]string{
 var testHelpers = []string{"test/parts", "internal/testtool"}
 
 // libraries lists the packages that every package may import, except for the fault harness.
-// TestMachineIsPure also forbids the state machine to import them, except for internal/compress, internal/decode and internal/mac.
-var libraries = []string{"internal/duetime", "internal/worklimit", "internal/compress", "internal/deadconn", "internal/decode", "internal/diskspace", "internal/filter", "internal/jsonscan", "internal/loss", "internal/mac", "internal/pinned", "internal/rawdisk", "internal/scratch", "internal/sleep", "internal/statustext", "internal/throttle", "internal/vfs", "internal/zones"}
+// TestMachineIsPure also forbids the state machine to import them, except for fsm/internal/compress, internal/decode and fsm/internal/mac.
+var libraries = []string{"internal/duetime", "fsm/worklimit", "fsm/internal/compress", "internal/deadconn", "internal/decode", "internal/disk/diskspace", "internal/filter", "internal/jsonscan", "internal/loss", "fsm/internal/mac", "internal/disk/pinned", "internal/disk/rawdisk", "cluster/internal/scratch", "internal/sleep", "internal/statustext", "internal/throttle", "internal/disk/vfs", "internal/zones"}
 
 func TestImportDirections(t *testing.T) {
 	for _, p := range list(t) {
@@ -182,9 +182,9 @@ var onlyIn = []struct{ path, in, reason string }{
 	{module + "/client", "cmd", "the server calls no server, and the harness judges with a client of its own"},
 	{"github.com/anishathalye/porcupine", "jepsen", "the checkers belong to the harness"},
 	{module + "/fsm/model", "cluster/internal/sim", "the model is what tests compare the machine with"},
-	{module + "/internal/worklimit", "fsm cluster/internal/sim", "the limits on an entry's work are rules of the log"},
-	{"unsafe", "httpapi cluster internal/compress internal/jsonscan cmd/spoolraft/internal/proctree", "a payload is taken from a body or a log entry, compressed and validated as JSON, without a copy, and some system calls take a pointer"},
-	{"github.com/klauspost/", "internal/compress channel/kafka", "the stored format of payloads is decided in one place, and so is that of dead letters"},
+	{module + "/fsm/worklimit", "fsm cluster/internal/sim", "the limits on an entry's work are rules of the log"},
+	{"unsafe", "httpapi cluster fsm/internal/compress internal/jsonscan cmd/spoolraft/internal/proctree", "a payload is taken from a body or a log entry, compressed and validated as JSON, without a copy, and some system calls take a pointer"},
+	{"github.com/klauspost/", "fsm/internal/compress channel/kafka", "the stored format of payloads is decided in one place, and so is that of dead letters"},
 	{"github.com/twmb/", "channel/kafka", "what an offset means is decided in one place"},
 	{"go.opentelemetry.io/otel/sdk", "cmd", "what becomes of spans is up to the program"},
 	{"go.opentelemetry.io/otel/exporters", "cmd", "the same"},
@@ -219,10 +219,10 @@ var pure = []string{
 	"maps", "math", "math/bits", "regexp", "slices", "sort", "strconv", "strings", "time", "unicode/utf8",
 	"github.com/tidwall/btree", module + "/internal/decode",
 	module + "/fsm/internal/ascending", module + "/fsm/internal/reason", module + "/fsm/internal/table", module + "/fsm/internal/tree",
-	module + "/internal/compress",  // Applying a command only expands payloads, which has one possible result.
-	module + "/internal/worklimit", // Only the simulator changes it.
-	module + "/internal/mac",       // It reuses hashers, but the sum depends only on the arguments.
-	"encoding/json",                // It reuses buffers in the same way. What it reads of a schedule decides the result of no command.
+	module + "/fsm/internal/compress", // Applying a command only expands payloads, which has one possible result.
+	module + "/fsm/worklimit",         // Only the simulator changes it.
+	module + "/fsm/internal/mac",      // It reuses hashers, but the sum depends only on the arguments.
+	"encoding/json",                   // It reuses buffers in the same way. What it reads of a schedule decides the result of no command.
 }
 
 // inMachine reports whether the package is part of the state machine.

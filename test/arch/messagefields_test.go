@@ -21,7 +21,7 @@ var (
 		"clients/typescript/src/message.ts", "clients/typescript/src/requests.ts",
 		"cmd/spoolraft/internal/cli/send.go", "cmd/spoolraft/internal/imports/fields.go",
 		"cmd/spoolraft/internal/offline/debugentry.go", "cmd/spoolraft/internal/offline/debugtable.go",
-		"console/files/send.js", "docs/reference/http-messages.md", "docs/reference/http-batches.md",
+		"httpapi/console/files/send.js", "docs/reference/http-messages.md", "docs/reference/http-batches.md",
 	}
 	placesOfAStoredField = []string{
 		"fsm/send.go", "fsm/send_coalesce.go", "fsm/job_move.go", "fsm/message_touched.go", "fsm/message_untouched.go",
@@ -29,7 +29,7 @@ var (
 		"fsm/snapshot_record.go", "fsm/snapshot_image.go", "fsm/snapshot_builder.go", "snapshot/FORMAT.md", "fsm/model/model.go",
 		"httpapi/metadata.go", "httpapi/listing.go", "client/metadata.go", "client/messages.go",
 		"clients/typescript/src/delivery.ts", "clients/typescript/src/resources.ts",
-		"cmd/spoolraft/internal/cli/delivery.go", "console/files/message.js",
+		"cmd/spoolraft/internal/cli/delivery.go", "httpapi/console/files/message.js",
 	}
 )
 

@@ -5,7 +5,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/internal/propose"
 	"github.com/spoolraft/spoolraft/cluster/internal/replica"
 	"github.com/spoolraft/spoolraft/cluster/internal/versions"
-	"github.com/spoolraft/spoolraft/cluster/waits"
+	"github.com/spoolraft/spoolraft/cluster/internal/waits"
 	"github.com/spoolraft/spoolraft/fsm"
 )
 

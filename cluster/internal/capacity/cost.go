@@ -5,10 +5,10 @@ import (
 	"math"
 	"slices"
 
-	"github.com/spoolraft/spoolraft/budget"
 	"github.com/spoolraft/spoolraft/cluster/internal/propose"
 	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/budget"
 )
 
 // logItemBytes is the approximate size of a send in the log, without its data.

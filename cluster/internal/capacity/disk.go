@@ -5,9 +5,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/spoolraft/spoolraft/backlog"
+	"github.com/spoolraft/spoolraft/cluster/backlog"
 	"github.com/spoolraft/spoolraft/cluster/storage"
-	"github.com/spoolraft/spoolraft/internal/diskspace"
+	"github.com/spoolraft/spoolraft/internal/disk/diskspace"
 )
 
 // DiskConfig describes the disk of a data directory.

@@ -10,7 +10,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/internal/parttest"
 	"github.com/spoolraft/spoolraft/cluster/internal/propose"
 	"github.com/spoolraft/spoolraft/cluster/internal/versions"
-	"github.com/spoolraft/spoolraft/cluster/waits"
+	"github.com/spoolraft/spoolraft/cluster/internal/waits"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/test/await"
 )

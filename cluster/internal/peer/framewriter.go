@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/spoolraft/spoolraft/internal/scratch"
+	"github.com/spoolraft/spoolraft/cluster/internal/scratch"
 )
 
 const (

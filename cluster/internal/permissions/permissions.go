@@ -13,7 +13,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/internal/raftview"
 	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/permit"
+	"github.com/spoolraft/spoolraft/fsm/permit"
 	"github.com/spoolraft/spoolraft/internal/sleep"
 )
 

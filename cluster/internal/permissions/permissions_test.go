@@ -9,7 +9,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/internal/parttest"
 	"github.com/spoolraft/spoolraft/cluster/internal/raftview"
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/permit"
+	"github.com/spoolraft/spoolraft/fsm/permit"
 )
 
 type anyHolder struct{ permit.Holder }

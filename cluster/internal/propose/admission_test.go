@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spoolraft/spoolraft/budget"
 	"github.com/spoolraft/spoolraft/cluster/internal/parttest"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/budget"
 )
 
 // overdue returns the context of a request whose deadline for admission has passed.

@@ -10,9 +10,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/spoolraft/spoolraft/budget"
 	"github.com/spoolraft/spoolraft/cluster/internal/replica"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/budget"
 )
 
 // MaxBatchBytes limits the total size of the commands in one log entry, or in one frame that a follower

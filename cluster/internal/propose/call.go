@@ -6,8 +6,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/spoolraft/spoolraft/budget"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/budget"
 )
 
 // call collects the outcomes of the commands of one Do or DoAll. It implements sink.

@@ -6,11 +6,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/spoolraft/spoolraft/budget"
 	"github.com/spoolraft/spoolraft/cluster/internal/lifecycle"
 	"github.com/spoolraft/spoolraft/cluster/internal/raftview"
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/permit"
+	"github.com/spoolraft/spoolraft/fsm/permit"
+	"github.com/spoolraft/spoolraft/internal/budget"
 )
 
 // DispatcherConfig holds what a [Dispatcher] needs from its node.

@@ -5,7 +5,7 @@ import (
 	"context"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/permit"
+	"github.com/spoolraft/spoolraft/fsm/permit"
 )
 
 // errPermitRenewed is the outcome of a command that was refused for a permit that has been renewed since. The

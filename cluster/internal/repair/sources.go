@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/spoolraft/spoolraft/backlog"
+	"github.com/spoolraft/spoolraft/cluster/backlog"
 	"github.com/spoolraft/spoolraft/cluster/member"
 )
 

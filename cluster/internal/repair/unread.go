@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/spoolraft/spoolraft/backlog"
+	"github.com/spoolraft/spoolraft/cluster/backlog"
 	"github.com/spoolraft/spoolraft/fsm"
 )
 

@@ -16,12 +16,12 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/spoolraft/spoolraft/budget"
 	"github.com/spoolraft/spoolraft/cluster"
 	"github.com/spoolraft/spoolraft/cluster/internal/seam"
 	"github.com/spoolraft/spoolraft/cluster/internal/simnet"
 	"github.com/spoolraft/spoolraft/cluster/storage"
-	"github.com/spoolraft/spoolraft/internal/vfs"
+	"github.com/spoolraft/spoolraft/internal/budget"
+	"github.com/spoolraft/spoolraft/internal/disk/vfs"
 )
 
 // A simulated node uses the production timeouts. Only these sizes are smaller than in production, so that

@@ -13,7 +13,7 @@ import (
 	"sync"
 
 	"github.com/spoolraft/spoolraft/cluster/storage"
-	"github.com/spoolraft/spoolraft/internal/vfs"
+	"github.com/spoolraft/spoolraft/internal/disk/vfs"
 )
 
 // partSuffix ends the name of a payload file until a repair has completed it.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/fsm/model"
-	"github.com/spoolraft/spoolraft/internal/worklimit"
+	"github.com/spoolraft/spoolraft/fsm/worklimit"
 )
 
 // reference replays the committed log in a state machine that has no faults, and in the reference model.

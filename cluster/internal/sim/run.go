@@ -11,7 +11,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/cluster/discovery"
 	"github.com/spoolraft/spoolraft/cluster/internal/simnet"
-	"github.com/spoolraft/spoolraft/internal/worklimit"
+	"github.com/spoolraft/spoolraft/fsm/worklimit"
 )
 
 // rule names a guarantee that the simulation checks.

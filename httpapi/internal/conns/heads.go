@@ -6,7 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/spoolraft/spoolraft/budget"
+	"github.com/spoolraft/spoolraft/internal/budget"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/spoolraft/spoolraft/budget"
+	"github.com/spoolraft/spoolraft/internal/budget"
 )
 
 // This file counts the memory of requests in progress, from the start of their handlers. Before that, heads.go

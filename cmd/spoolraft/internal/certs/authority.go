@@ -18,7 +18,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/spoolraft/spoolraft/durable"
+	"github.com/spoolraft/spoolraft/internal/disk/durable"
 )
 
 const (

@@ -17,7 +17,7 @@ import (
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/offline"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
-	"github.com/spoolraft/spoolraft/durable"
+	"github.com/spoolraft/spoolraft/internal/disk/durable"
 	"github.com/spoolraft/spoolraft/snapshot"
 )
 

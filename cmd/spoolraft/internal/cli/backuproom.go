@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
-	"github.com/spoolraft/spoolraft/internal/diskspace"
+	"github.com/spoolraft/spoolraft/internal/disk/diskspace"
 )
 
 // measureDisk returns the free space and the size of a disk. Tests replace it.

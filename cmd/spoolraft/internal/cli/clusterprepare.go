@@ -12,11 +12,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/spoolraft/spoolraft/budget"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/certs"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/prepare"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
+	"github.com/spoolraft/spoolraft/internal/budget"
 )
 
 func clusterPrepareCommand() *cobra.Command {

@@ -15,9 +15,9 @@ import (
 	"strings"
 	"text/template"
 
-	"github.com/spoolraft/spoolraft/budget"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/textfile"
-	"github.com/spoolraft/spoolraft/durable"
+	"github.com/spoolraft/spoolraft/internal/budget"
+	"github.com/spoolraft/spoolraft/internal/disk/durable"
 )
 
 const (

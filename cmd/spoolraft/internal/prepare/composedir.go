@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/certs"
-	"github.com/spoolraft/spoolraft/durable"
+	"github.com/spoolraft/spoolraft/internal/disk/durable"
 )
 
 // ComposeDir is the subdirectory of a prepared directory that has a Compose project for each node:

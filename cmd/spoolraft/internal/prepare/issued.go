@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/certs"
-	"github.com/spoolraft/spoolraft/durable"
+	"github.com/spoolraft/spoolraft/internal/disk/durable"
 )
 
 // issuedFile lists the certificates that were issued for a node, each by its first line of PEM data, which

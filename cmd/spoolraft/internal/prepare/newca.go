@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/certs"
-	"github.com/spoolraft/spoolraft/durable"
+	"github.com/spoolraft/spoolraft/internal/disk/durable"
 )
 
 // The steps that change the CA, in order. Nodes that are one step apart accept each other, and an interrupted

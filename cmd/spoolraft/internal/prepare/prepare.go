@@ -17,7 +17,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/certs"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/textfile"
-	"github.com/spoolraft/spoolraft/durable"
+	"github.com/spoolraft/spoolraft/internal/disk/durable"
 )
 
 // The names of the files and subdirectories in a prepared directory.

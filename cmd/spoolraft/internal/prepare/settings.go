@@ -15,7 +15,7 @@ import (
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/queuefile"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/settings"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/textfile"
-	"github.com/spoolraft/spoolraft/durable"
+	"github.com/spoolraft/spoolraft/internal/disk/durable"
 )
 
 // SettingsFile is the file in a prepared directory with the settings of all nodes.

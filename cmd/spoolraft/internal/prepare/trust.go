@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/certs"
-	"github.com/spoolraft/spoolraft/durable"
+	"github.com/spoolraft/spoolraft/internal/disk/durable"
 )
 
 // signerOnlyFile marks a directory whose ca.crt may hold CAs that are only for clients, such as a company's root.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/textfile"
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/schedule"
+	"github.com/spoolraft/spoolraft/httpapi/schedule"
 )
 
 // File is the content of a file that declares a queue, a topic or a schedule.

@@ -10,7 +10,7 @@ import (
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/textfile"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi"
-	"github.com/spoolraft/spoolraft/internal/schedule"
+	"github.com/spoolraft/spoolraft/httpapi/schedule"
 )
 
 // scheduleSuffix ends the name of a schedule's file, before the extension.

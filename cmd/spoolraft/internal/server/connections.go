@@ -1,8 +1,8 @@
 package server
 
 import (
-	"github.com/spoolraft/spoolraft/budget"
 	"github.com/spoolraft/spoolraft/httpapi"
+	"github.com/spoolraft/spoolraft/internal/budget"
 )
 
 // These are the minimum and maximum number of file descriptors that are reserved for the log, snapshots

@@ -3,7 +3,7 @@ package server
 import (
 	"testing"
 
-	"github.com/spoolraft/spoolraft/budget"
+	"github.com/spoolraft/spoolraft/internal/budget"
 )
 
 // Client connections never take the file descriptors that the log needs.

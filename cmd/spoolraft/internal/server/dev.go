@@ -17,7 +17,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/spoolraft/spoolraft/budget"
 	"github.com/spoolraft/spoolraft/cluster"
 	"github.com/spoolraft/spoolraft/cluster/discovery"
 	"github.com/spoolraft/spoolraft/cluster/storage"
@@ -27,6 +26,7 @@ import (
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/settings"
 	"github.com/spoolraft/spoolraft/httpapi"
 	"github.com/spoolraft/spoolraft/httpapi/faults"
+	"github.com/spoolraft/spoolraft/internal/budget"
 )
 
 const (

@@ -24,10 +24,10 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/queuefile"
-	"github.com/spoolraft/spoolraft/console"
 	"github.com/spoolraft/spoolraft/httpapi"
+	"github.com/spoolraft/spoolraft/httpapi/console"
 	"github.com/spoolraft/spoolraft/httpapi/faults"
-	"github.com/spoolraft/spoolraft/internal/schedule"
+	"github.com/spoolraft/spoolraft/httpapi/schedule"
 )
 
 const (

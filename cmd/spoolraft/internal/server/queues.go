@@ -13,7 +13,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/queuefile"
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/schedule"
+	"github.com/spoolraft/spoolraft/httpapi/schedule"
 	"github.com/spoolraft/spoolraft/internal/sleep"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/schedule"
+	"github.com/spoolraft/spoolraft/httpapi/schedule"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 

@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/spoolraft/spoolraft/budget"
 	"github.com/spoolraft/spoolraft/cluster"
 	"github.com/spoolraft/spoolraft/cluster/discovery"
 	"github.com/spoolraft/spoolraft/cluster/storage"
@@ -18,6 +17,7 @@ import (
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/settings"
 	"github.com/spoolraft/spoolraft/httpapi"
 	"github.com/spoolraft/spoolraft/httpapi/faults"
+	"github.com/spoolraft/spoolraft/internal/budget"
 )
 
 // Config is the configuration of the serve command.

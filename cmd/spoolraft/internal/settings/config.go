@@ -14,7 +14,6 @@ import (
 	"github.com/spf13/pflag"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/spoolraft/spoolraft/budget"
 	"github.com/spoolraft/spoolraft/channel/host"
 	"github.com/spoolraft/spoolraft/cluster"
 	"github.com/spoolraft/spoolraft/cluster/member"
@@ -23,6 +22,7 @@ import (
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/textfile"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi"
+	"github.com/spoolraft/spoolraft/internal/budget"
 )
 
 // Config is the configuration of the serve command.

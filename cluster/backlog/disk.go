@@ -6,11 +6,11 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/spoolraft/spoolraft/durable"
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/pinned"
-	"github.com/spoolraft/spoolraft/internal/rawdisk"
-	"github.com/spoolraft/spoolraft/internal/vfs"
+	"github.com/spoolraft/spoolraft/internal/disk/durable"
+	"github.com/spoolraft/spoolraft/internal/disk/pinned"
+	"github.com/spoolraft/spoolraft/internal/disk/rawdisk"
+	"github.com/spoolraft/spoolraft/internal/disk/vfs"
 )
 
 // osFiles is the file system of every store outside tests.

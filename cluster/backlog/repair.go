@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/rawdisk"
+	"github.com/spoolraft/spoolraft/internal/disk/rawdisk"
+	"github.com/spoolraft/spoolraft/internal/disk/vfs"
 	"github.com/spoolraft/spoolraft/internal/throttle"
-	"github.com/spoolraft/spoolraft/internal/vfs"
 )
 
 // These are the limits of one request for payloads. The last payload of a request may take its size beyond

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/rawdisk"
+	"github.com/spoolraft/spoolraft/internal/disk/rawdisk"
 )
 
 // partSuffix ends the name of a file that is still being filled from other nodes.

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/vfs"
+	"github.com/spoolraft/spoolraft/internal/disk/vfs"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/vfs"
+	"github.com/spoolraft/spoolraft/internal/disk/vfs"
 )
 
 // watchedDisk counts fsyncs, and knows which files have writes that none has covered.

@@ -5,7 +5,7 @@ import (
 	"os"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/vfs"
+	"github.com/spoolraft/spoolraft/internal/disk/vfs"
 )
 
 // fileBytes is the target size of a file. One large payload can make a file larger.

@@ -8,7 +8,7 @@ import (
 	"math"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/vfs"
+	"github.com/spoolraft/spoolraft/internal/disk/vfs"
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

@@ -6,7 +6,7 @@ GOARCH    ?= $(shell $(GO) env GOARCH)
 BENCHTIME ?= 1s
 PYTHON    ?= python3
 STATIC     = CGO_ENABLED=0 $(GO) build -trimpath -ldflags='-s -w'
-NEED       = $(GO) run ./internal/testtool/need
+NEED       = $(GO) run ./test/support/testtool/need
 COMPOSE    = $(shell docker compose version >/dev/null 2>&1 && echo docker compose || echo docker-compose)
 VENV       = out/python/venv
 TS         = clients/typescript
@@ -70,7 +70,7 @@ lint: python-env typescript ## Run the linters, the type checkers and the check 
 	@set -e; staticcheck=$$($(TOOL) -n staticcheck); export GOOS=linux GOGC=400; for module in $(MODULES); do \
 	  (set -x; cd $$module; $(GO) mod tidy -diff; $(GO) vet -tags apiserver,browser,docker ./...; $$staticcheck -tags apiserver,browser,docker ./...); \
 	done
-	GOOS=darwin GOARCH=arm64 $(GO) vet $$(tools/suites.sh quick-packages) ./cmd/spoolraft ./internal/testreport ./internal/testtool/need
+	GOOS=darwin GOARCH=arm64 $(GO) vet $$(tools/suites.sh quick-packages) ./cmd/spoolraft ./test/support/testreport ./test/support/testtool/need
 	tools/check-api.sh
 
 fmt: python-env ## Format the code
@@ -91,7 +91,7 @@ benchmarks: ## Repeat the manual's benchmarks, beside the release whose source i
 	tools/benchmarks.sh $(BASELINE)
 
 compare: ## Compare with NATS JetStream, RabbitMQ and Kafka; ARGS=-help lists the options; needs Linux
-	@TEST_TIER=all $(GO) test -count=1 -v -run TestKafkaIsInstalled ./channel/kafka/kafkatest >&2 # downloads Kafka, or says why it cannot
+	@TEST_TIER=all $(GO) test -count=1 -v -run TestKafkaIsInstalled ./test/support/kafkatest >&2 # downloads Kafka, or says why it cannot
 	@$(STATIC) -o out/compare/spoolraft ./cmd/spoolraft
 	@CGO_ENABLED=0 $(GO) -C test/compare build -o ../../out/compare/ . github.com/nats-io/nats-server/v2
 	@out/compare/compare -spoolraft out/compare/spoolraft -nats out/compare/nats-server -rabbitmq "$$($(NEED) rabbitmq-server)" $(ARGS)

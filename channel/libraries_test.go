@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/channel"
-	"github.com/spoolraft/spoolraft/internal/testtier"
-	"github.com/spoolraft/spoolraft/internal/testtool"
+	"github.com/spoolraft/spoolraft/test/support/testtier"
+	"github.com/spoolraft/spoolraft/test/support/testtool"
 )
 
 // installing is a script that installs the packages of a requirements file into a directory,

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/client"
-	wait "github.com/spoolraft/spoolraft/test/await"
+	wait "github.com/spoolraft/spoolraft/test/support/await"
 )
 
 // The client reaches the nodes only through proxies, whose URLs have a path prefix that the nodes never

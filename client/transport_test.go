@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/internal/deadconn"
-	"github.com/spoolraft/spoolraft/internal/testsite"
+	"github.com/spoolraft/spoolraft/test/support/testsite"
 )
 
 func eachTransport(t *testing.T, test func(*testing.T, *testsite.Site)) {

@@ -11,7 +11,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/discovery"
 	"github.com/spoolraft/spoolraft/cluster/internal/health"
 	"github.com/spoolraft/spoolraft/cluster/internal/peer"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
 // deafDiscovery prefers the addresses in its own hub to those of the wrapped service. Once the hub has a

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/cluster/internal/logtime"
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
 // One node is down, and the clocks of the other two differ by an hour. Nothing may expire early, deadlines

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/filler"
+	"github.com/spoolraft/spoolraft/test/support/filler"
 )
 
 // compressibleOf returns a JSON payload that shrinks to about a tenth.

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
 // trackedDials is a network that knows which dialed connections their node has not closed.

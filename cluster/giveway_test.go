@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
 // blackHole is a network whose outgoing connections deliver nothing from their first large write on, as with

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/cluster/discovery"
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
 // gossiping configures a node that uses gossip and sockets. It keeps the production election timeouts, so the

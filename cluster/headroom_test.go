@@ -7,8 +7,8 @@ import (
 
 	"github.com/spoolraft/spoolraft/cluster/internal/capacity"
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/filler"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
+	"github.com/spoolraft/spoolraft/test/support/filler"
 )
 
 // A follower rejects log entries to keep disk space for a snapshot. The test keeps all payloads in memory,

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/cluster/internal/peer"
-	"github.com/spoolraft/spoolraft/test/await"
-	"github.com/spoolraft/spoolraft/test/parts"
+	"github.com/spoolraft/spoolraft/test/support/await"
+	"github.com/spoolraft/spoolraft/test/support/parts"
 )
 
 // The test sends random data to a node's peer port, before and after a valid preamble, while

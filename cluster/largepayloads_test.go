@@ -6,7 +6,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/cluster/internal/replica"
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/filler"
+	"github.com/spoolraft/spoolraft/test/support/filler"
 )
 
 // A snapshot has to write out every payload that is in memory. For large payloads, it would thus use as

@@ -13,9 +13,9 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/internal/snapshotter"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/filler"
 	"github.com/spoolraft/spoolraft/snapshot"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
+	"github.com/spoolraft/spoolraft/test/support/filler"
 )
 
 // moveAll moves the messages of a queue to a new one.

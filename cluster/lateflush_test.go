@@ -10,8 +10,8 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/filler"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
+	"github.com/spoolraft/spoolraft/test/support/filler"
 )
 
 // gatedFS is a file system whose fsyncs can be blocked or made to fail.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/cluster/storage"
-	"github.com/spoolraft/spoolraft/internal/testtier"
+	"github.com/spoolraft/spoolraft/test/support/testtier"
 )
 
 // TestMain fails if a test leaves a node's goroutine running.

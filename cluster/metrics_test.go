@@ -9,7 +9,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/cluster/internal/replica"
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
 func counterValue(t *testing.T, m prometheus.Metric) float64 {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/cluster/internal/propose"
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
 // overlapping makes a leader keep several entries in flight at once, as it would on a slow network. The

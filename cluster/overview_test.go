@@ -7,7 +7,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
 // The test asks each node for the overview, first with all nodes running and then as they stop.

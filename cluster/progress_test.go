@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/cluster/storage"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
 // TestAStuckFollowerIsKnownAtOnce checks that a stuck follower is reported right after the other nodes

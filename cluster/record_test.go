@@ -39,7 +39,7 @@ func TestRecordRelease(t *testing.T) {
 	if err != nil || diffErr != nil || len(changed) > 0 {
 		t.Fatalf("the checked-out code is not %s:\n%s", *recordAs, changed)
 	}
-	const list = "../internal/releases/releases.txt"
+	const list = "../test/support/releases/releases.txt"
 	var data bytes.Buffer
 	archive := zip.NewWriter(&data)
 	lines, err := os.ReadFile(list)

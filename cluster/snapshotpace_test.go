@@ -11,8 +11,8 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/backlog"
 	"github.com/spoolraft/spoolraft/cluster/internal/snapshotter"
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/filler"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
+	"github.com/spoolraft/spoolraft/test/support/filler"
 )
 
 // schedulerWithoutMinimum returns a snapshot scheduler with no minimum for how much the log must grow

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/cluster/discovery"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
 // The gossip membership includes a node of another cluster. A new node must still join the cluster at its

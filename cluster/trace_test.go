@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
 // TestFollowerBeforeReplayKeepsTraces sends a message with a trace context through a follower that has

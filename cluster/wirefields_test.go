@@ -12,7 +12,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/internal/propose"
 	"github.com/spoolraft/spoolraft/cluster/internal/stalecopy"
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/goldenfile"
+	"github.com/spoolraft/spoolraft/test/support/goldenfile"
 )
 
 // TestGoldenJSON pins every JSON field that nodes exchange. Most of these fields have no tag, so

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/testtier"
 	"github.com/spoolraft/spoolraft/snapshot"
+	"github.com/spoolraft/spoolraft/test/support/testtier"
 )
 
 func newTrailRig(t *testing.T, rules fsm.Version) *rig {

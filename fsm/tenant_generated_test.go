@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/scenario"
+	"github.com/spoolraft/spoolraft/test/support/scenario"
 )
 
 // These tests run generated scenarios under today's rules and under those of two earlier log versions. The nightly tier

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/testtier"
+	"github.com/spoolraft/spoolraft/test/support/testtier"
 )
 
 var (

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/releases"
+	"github.com/spoolraft/spoolraft/test/support/releases"
 )
 
 // bound pairs two commands. One is exactly at a limit of BaseVersion, and the other is just beyond

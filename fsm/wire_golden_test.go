@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/goldenfile"
+	"github.com/spoolraft/spoolraft/test/support/goldenfile"
 )
 
 // The golden files pin every encoding that outlives a process. These encodings must not change, because

@@ -15,7 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"github.com/spoolraft/spoolraft/httpapi/internal/conns"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
 // listenTLS serves s with the certificate of package httptest, and returns a client that trusts

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/internal/budget"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
 // withFullMemory leaves requests only their assured eighth of the limit.

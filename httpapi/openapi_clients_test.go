@@ -10,8 +10,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/spoolraft/spoolraft/internal/releases"
-	"github.com/spoolraft/spoolraft/internal/testtier"
+	"github.com/spoolraft/spoolraft/test/support/releases"
+	"github.com/spoolraft/spoolraft/test/support/testtier"
 )
 
 // object is a part of the OpenAPI document.

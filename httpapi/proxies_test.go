@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/httpapi/internal/conns"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
 func TestOnlyTrustedProxiesNameTheClient(t *testing.T) {

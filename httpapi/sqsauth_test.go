@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/test/parts"
+	"github.com/spoolraft/spoolraft/test/support/parts"
 )
 
 func withMasters(keys *SQSKeys) func(*Config) {

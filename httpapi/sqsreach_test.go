@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/testtier"
+	"github.com/spoolraft/spoolraft/test/support/testtier"
 )
 
 func arnOf(queue string) string { return "arn:aws:sqs:us-east-1:000000000000:" + queue }

@@ -14,6 +14,6 @@
 //	report    writes the summary and the HTML report
 //	runner    executes a run from start to end
 //
-// It shares two packages with other tests: internal/proxy simulates network faults, and internal/dice derives random
+// It shares two packages with other tests: test/support/proxy simulates network faults, and test/support/dice derives random
 // choices from one seed.
 package main

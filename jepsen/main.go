@@ -12,9 +12,9 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/spoolraft/spoolraft/internal/mutant"
 	"github.com/spoolraft/spoolraft/jepsen/internal/nemesis"
 	"github.com/spoolraft/spoolraft/jepsen/internal/workload"
+	"github.com/spoolraft/spoolraft/test/support/mutant"
 )
 
 // These are the exit codes.

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/spoolraft/spoolraft/internal/testtier"
 	"github.com/spoolraft/spoolraft/jepsen/internal/runner"
+	"github.com/spoolraft/spoolraft/test/support/testtier"
 )
 
 // jepsen runs the command, and returns its exit code and output.

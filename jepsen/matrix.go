@@ -17,10 +17,10 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/spoolraft/spoolraft/internal/mutant"
 	"github.com/spoolraft/spoolraft/jepsen/internal/nemesis"
 	"github.com/spoolraft/spoolraft/jepsen/internal/report"
 	"github.com/spoolraft/spoolraft/jepsen/internal/workload"
+	"github.com/spoolraft/spoolraft/test/support/mutant"
 )
 
 // matrix is a set of runs that combines each workload with each fault.

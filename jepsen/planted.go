@@ -15,9 +15,9 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/spoolraft/spoolraft/internal/mutant"
 	"github.com/spoolraft/spoolraft/jepsen/internal/checker"
 	"github.com/spoolraft/spoolraft/jepsen/internal/report"
+	"github.com/spoolraft/spoolraft/test/support/mutant"
 )
 
 // planted holds the options of the command that plants bugs in the server, one at a time, to check that

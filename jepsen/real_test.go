@@ -10,12 +10,12 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/spoolraft/spoolraft/internal/mutant"
-	"github.com/spoolraft/spoolraft/internal/testtier"
-	"github.com/spoolraft/spoolraft/internal/testtool"
 	"github.com/spoolraft/spoolraft/jepsen/internal/checker"
 	"github.com/spoolraft/spoolraft/jepsen/internal/nemesis"
 	"github.com/spoolraft/spoolraft/jepsen/internal/report"
+	"github.com/spoolraft/spoolraft/test/support/mutant"
+	"github.com/spoolraft/spoolraft/test/support/testtier"
+	"github.com/spoolraft/spoolraft/test/support/testtool"
 )
 
 // shortRuns lists runs on real processes that must find no violation.

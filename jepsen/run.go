@@ -17,7 +17,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/spoolraft/spoolraft/internal/mutant"
 	"github.com/spoolraft/spoolraft/jepsen/internal/checker"
 	"github.com/spoolraft/spoolraft/jepsen/internal/deploy"
 	"github.com/spoolraft/spoolraft/jepsen/internal/fusefs"
@@ -26,6 +25,7 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/report"
 	"github.com/spoolraft/spoolraft/jepsen/internal/runner"
 	"github.com/spoolraft/spoolraft/jepsen/internal/workload"
+	"github.com/spoolraft/spoolraft/test/support/mutant"
 )
 
 // options holds the flags of the run command.

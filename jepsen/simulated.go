@@ -11,8 +11,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/spoolraft/spoolraft/internal/mutant"
 	"github.com/spoolraft/spoolraft/jepsen/internal/checker"
+	"github.com/spoolraft/spoolraft/test/support/mutant"
 )
 
 // simulatedRuns is the number of seeds that the cluster simulator may try in order to find one

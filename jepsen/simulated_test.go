@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spoolraft/spoolraft/internal/mutant"
+	"github.com/spoolraft/spoolraft/test/support/mutant"
 )
 
 func TestTheSearchContinuesAfterAnotherRule(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 	"testing/iotest"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/releases"
 	"github.com/spoolraft/spoolraft/snapshot"
+	"github.com/spoolraft/spoolraft/test/support/releases"
 )
 
 var update = flag.Bool("update", false, "write anew what is in no release yet")

@@ -11,7 +11,7 @@ go build -o "$out/" ./cmd/spoolraft
 baseline=${source:+$out/baseline/spoolraft}
 [ -z "$source" ] || go -C "$source" build -o "$baseline" ./cmd/spoolraft
 go -C test/compare build -o "$out/" . github.com/nats-io/nats-server/v2
-rabbitmq=$(go run ./internal/testtool/need rabbitmq-server)
+rabbitmq=$(go run ./test/support/testtool/need rabbitmq-server)
 ours=spoolraft${baseline:+,baseline}
 others=nats${rabbitmq:+,rabbitmq}
 

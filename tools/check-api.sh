@@ -1,21 +1,21 @@
 #!/usr/bin/env bash
 # Checks that programs written against package client of the latest release still compile. The incompatible
-# changes that apidiff finds must be exactly those that internal/releases/breaks.txt lists for "go".
+# changes that apidiff finds must be exactly those that test/support/releases/breaks.txt lists for "go".
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-list=internal/releases/breaks.txt
+list=test/support/releases/breaks.txt
 package=$(go list -m)/client
 apidiff=$(go tool -modfile=tools/go.mod -n apidiff)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-read -r release commit _ < <(tail -n 1 internal/releases/releases.txt)
+read -r release commit _ < <(tail -n 1 test/support/releases/releases.txt)
 if ! git cat-file -e "$commit^{commit}" 2>/dev/null; then
   echo "Release $release is not in this clone's history. Run: git fetch --unshallow" >&2
   exit 1
 fi
-source=$(go run ./internal/releases/source "$commit")
+source=$(go run ./test/support/releases/source "$commit")
 (cd "$source" && "$apidiff" -w "$work/released" "$package")
 "$apidiff" -incompatible "$work/released" "$package" | sed 's/^- /go: /' | sort -u >"$work/found"
 sed -n '/^go: /p' "$list" | sort -u >"$work/listed"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs a command with only the programs in PATH that every test may assume. A test must ask for
-# any other program through internal/testtool, which skips the test if the program is missing.
+# any other program through test/support/testtool, which skips the test if the program is missing.
 set -euo pipefail
 [ -z "${TESTTOOL_PATH:-}" ] || exec "$@"
 

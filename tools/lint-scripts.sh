@@ -11,7 +11,7 @@ untyped=$(printf '%s\n' "$unlinted" \
   httpapi/console/files/{groups,listing,outcomes,reasons,schedules,selection}.js \
   httpapi/console/files/{subscriptions,tenants,timeline,topic,topics,undelivered}.js)
 
-shellcheck=$(go run ./internal/testtool/need shellcheck)
+shellcheck=$(go run ./test/support/testtool/need shellcheck)
 [ -n "$shellcheck" ]
 
 git grep --untracked -nIE '^#!.*[/ ](ba)?sh( |$)' | sed -n 's/:1:#!.*//p' | xargs -t "$shellcheck"

@@ -10,7 +10,7 @@ version=${version#v}
 read -ra platforms <<<"${PLATFORMS:-linux-amd64 linux-arm64 darwin-amd64 darwin-arm64}"
 package_version=$(sed -n 's/^__version__ = "\(.*\)"$/\1/p' clients/python/src/spoolraft/__init__.py)
 
-need() { go run ./internal/testtool/need "$@"; }
+need() { go run ./test/support/testtool/need "$@"; }
 
 # A test checks that the server, the other clients and the chart state the same version as the Python package.
 if [ $# -gt 0 ] && [ "$version" != "$package_version" ]; then

@@ -16,7 +16,7 @@ faults=${FAULTS:-kill-leader pause partition hung-fsync power-all wipe clock}
 pace=(--time "${FAULTTIME:-20s}" --every 4s)
 results=out/$suite-$(date +%Y%m%d-%H%M%S)
 
-need() { go run ./internal/testtool/need "$@"; }
+need() { go run ./test/support/testtool/need "$@"; }
 
 compiler=(-toolexec "'$PWD/tools/test-compiler.sh'")
 
@@ -24,7 +24,7 @@ compiler=(-toolexec "'$PWD/tools/test-compiler.sh'")
 build_server() { go run "${compiler[@]}" -exec true ./cmd/spoolraft; }
 
 # report prints the results of go test -json, and keeps the events for the summary.
-report() { tee -a "out/test/$suite.json" | go run ./internal/testreport -skipped out/test/skipped.txt "$@"; }
+report() { tee -a "out/test/$suite.json" | go run ./test/support/testreport -skipped out/test/skipped.txt "$@"; }
 
 # go_test runs the tests of a module. Vet is part of lint.
 go_test() { tools/hide-tools.sh go -C "$1" test -json -vet=off "${compiler[@]}" -timeout 2h "${@:2}" | report; }
@@ -43,19 +43,20 @@ packages_of() {
     test/readme) owner=packages ;;
     test/recovery) owner=measure-recovery ;; # It has only a benchmark.
     cmd/spoolraft) owner=processes ;;
-    channel/kafka* | channel/redis) owner=connectors ;;
+    channel/kafka | channel/redis | test/support/kafkatest) owner=connectors ;;
     cluster/internal/sim) owner=simulator ;;
+    cluster/internal/waits) owner=packages ;;
     cluster/internal/*) owner=parts ;; # They are slow to compile, and the tests of cluster run them together.
     cmd/spoolraft/internal/cli | cmd/spoolraft/internal/server) owner=packages ;;
-    fsm/internal/effort | fsm/internal/planted) owner=model ;;
-    jepsen | jepsen/* | internal/proxy | internal/dice) owner=harness ;;
+    fsm/internal/effort | test/support/planted) owner=model ;;
+    jepsen | jepsen/* | test/support/proxy | test/support/dice) owner=harness ;;
     test/disks | test/networks) owner=disks ;;
     test/workers) owner=workers ;;
     test/monitoring) owner=alerts ;;
     test/operations | cmd/spoolraft/internal/reference) owner=manual ;;
     cmd/spoolraft/internal/*) owner=parts ;; # The tests of cli and server run them together.
     test/applications | test/limits | test/proxies | docs/examples) owner=scenarios ;;
-    test/* | internal/test* | internal/filler | internal/goldenfile | internal/mutant | internal/releases) owner=rules ;;
+    test/*) owner=rules ;;
     *) owner=packages ;;
     esac
     [ "$owner" != "$1" ] || echo "./$package"
@@ -71,7 +72,7 @@ test_packages() {
 
 # concurrent_packages prints the packages that start goroutines, but not those that only drive other processes.
 concurrent_packages() {
-  echo ./cluster ./httpapi # The longest start first.
+  echo ./cluster ./httpapi ./test/support/proxy # The longest start first.
   go list ./... | grep -vE '/(fsm|snapshot|stalecopy|docs|test)(/|$)'
 }
 
@@ -167,7 +168,7 @@ docs) ## The manual's site, whose build fails on a broken link
 
 ## The suites of make nightly
 race) ## The quick tests of the server and the Go client, with the race detector; race-slow adds the rest
-  concurrent_packages | grep -vE '/(jepsen|cluster/internal|internal/(cli|push|reference|releases|mutant|test.*))(/|$)' |
+  concurrent_packages | grep -vE '/(jepsen|cluster/internal|internal/(cli|push|reference))(/|$)' |
     TEST_TIER=quick test_packages ./cluster/internal/{peer,propose,replica} -race -p 3 "$@"
   go_test . -race -run 'LikeTheModel$' ./fsm -rapid.checks=10 # These read images beside a running machine.
   ;;
@@ -189,7 +190,7 @@ newest-go) ## The main suites of Go code, with the newest release of Go, or with
 reach) ## Enough simulator seeds to reach every operation, option and result
   SOAK=2h tools/suites.sh simulate -runs 300 "$@" ;;
 planted-fsm) ## Planted bugs that the state machine's tests must find
-  go run ./fsm/internal/planted "$@" ;;
+  go run ./test/support/planted "$@" ;;
 planted) ## Planted bugs that the fault harness or the simulator must find
   go run ./jepsen planted --out out/planted "$@" ;;
 fuzz) ## Each fuzz target for FUZZTIME (10s)

@@ -18,10 +18,10 @@ import (
 	"github.com/spoolraft/spoolraft/channel"
 	"github.com/spoolraft/spoolraft/channel/host"
 	"github.com/spoolraft/spoolraft/channel/redis"
-	"github.com/spoolraft/spoolraft/channel/redis/redistest"
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/proxy"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
+	"github.com/spoolraft/spoolraft/test/support/proxy"
+	"github.com/spoolraft/spoolraft/test/support/redistest"
 )
 
 // relay returns a stable address in front of a server, like that of a managed Redis, for the named caller.

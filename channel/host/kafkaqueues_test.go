@@ -7,7 +7,7 @@ import (
 	"github.com/spoolraft/spoolraft/channel"
 	"github.com/spoolraft/spoolraft/channel/host"
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
 func TestAnIngressCountsTheMessagesOfTheQueuesThatItFills(t *testing.T) {

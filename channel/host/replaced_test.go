@@ -9,9 +9,9 @@ import (
 	"github.com/spoolraft/spoolraft/channel"
 	"github.com/spoolraft/spoolraft/channel/host"
 	"github.com/spoolraft/spoolraft/channel/redis"
-	"github.com/spoolraft/spoolraft/channel/redis/redistest"
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
+	"github.com/spoolraft/spoolraft/test/support/redistest"
 )
 
 // A failing store of deduplication keys is a common reason for an operator to change a connector or a

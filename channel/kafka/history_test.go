@@ -8,7 +8,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/channel"
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
 // withoutQuorum makes a node's quorum check fail, so that the node does not join its Kafka consumer group.

@@ -18,7 +18,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/channel"
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
 // eachKind runs a test in four variants. If steps is false, the channel processes each Kafka record

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/spoolraft/spoolraft/channel"
-	"github.com/spoolraft/spoolraft/channel/kafka/kafkatest"
+	"github.com/spoolraft/spoolraft/test/support/kafkatest"
 )
 
 // Every partition has a failing record, which needs a dead letter. The only broker restarts during the

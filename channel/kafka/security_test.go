@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/channel"
-	"github.com/spoolraft/spoolraft/channel/kafka/kafkatest"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
+	"github.com/spoolraft/spoolraft/test/support/kafkatest"
 )
 
 // secret stores a value in an environment variable and returns a reference to it.

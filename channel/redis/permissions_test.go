@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/channel"
-	"github.com/spoolraft/spoolraft/channel/redis/redistest"
 	"github.com/spoolraft/spoolraft/channel/storetest"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/test/support/redistest"
 )
 
 // documentedRules returns the Redis ACL rules that docs/reference/channels.md lists.

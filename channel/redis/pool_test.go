@@ -19,8 +19,8 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"github.com/spoolraft/spoolraft/channel"
-	"github.com/spoolraft/spoolraft/channel/redis/redistest"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/test/support/redistest"
 )
 
 func mustOpen(t *testing.T, url string) *store {

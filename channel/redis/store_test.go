@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/channel"
-	"github.com/spoolraft/spoolraft/channel/redis/redistest"
 	"github.com/spoolraft/spoolraft/channel/storetest"
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/test/parts"
+	"github.com/spoolraft/spoolraft/test/support/parts"
+	"github.com/spoolraft/spoolraft/test/support/redistest"
 )
 
 func open(t *testing.T, server *redistest.Server) *store {

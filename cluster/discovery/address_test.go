@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
 // A node crashes and immediately returns with other ports, while its peers still consider it alive. The

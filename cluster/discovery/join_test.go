@@ -5,8 +5,8 @@ import (
 	"net"
 	"testing"
 
-	"github.com/spoolraft/spoolraft/test/await"
-	"github.com/spoolraft/spoolraft/test/parts"
+	"github.com/spoolraft/spoolraft/test/support/await"
+	"github.com/spoolraft/spoolraft/test/support/parts"
 )
 
 // A node that already has a peer must still find a node that comes up later and knows nobody.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/hashicorp/memberlist"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
 func TestRenewKeys(t *testing.T) {

@@ -16,10 +16,10 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/filler"
-	"github.com/spoolraft/spoolraft/internal/testtool"
 	"github.com/spoolraft/spoolraft/snapshot"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
+	"github.com/spoolraft/spoolraft/test/support/filler"
+	"github.com/spoolraft/spoolraft/test/support/testtool"
 )
 
 // onFullDisk mounts a file system of half a megabyte at dir and runs the program. It returns the

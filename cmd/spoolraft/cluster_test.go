@@ -5,7 +5,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
 // After a recovery on n1, n2 returns with its old data, and n4 replaces the dead n3.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	api "github.com/spoolraft/spoolraft/client"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
 // TestContractAtEveryNode sends requests that need the leader to every node, and checks that

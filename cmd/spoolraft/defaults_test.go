@@ -12,8 +12,8 @@ import (
 	"time"
 
 	api "github.com/spoolraft/spoolraft/client"
-	"github.com/spoolraft/spoolraft/internal/testtool"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
+	"github.com/spoolraft/spoolraft/test/support/testtool"
 )
 
 // createPlainQueues creates a queue without settings in every way but a node's queue file, and returns their names.

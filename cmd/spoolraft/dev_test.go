@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/spoolraft/spoolraft/internal/testtool"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
+	"github.com/spoolraft/spoolraft/test/support/testtool"
 )
 
 // devStarted launches "spoolraft dev" and waits for its startup message.

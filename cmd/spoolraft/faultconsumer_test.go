@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/spoolraft/spoolraft/internal/testtier"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
+	"github.com/spoolraft/spoolraft/test/support/testtier"
 )
 
 var buildConsumer = sync.OnceValues(func() ([]byte, error) {

@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/spoolraft/spoolraft/test/await"
-	"github.com/spoolraft/spoolraft/test/parts"
+	"github.com/spoolraft/spoolraft/test/support/await"
+	"github.com/spoolraft/spoolraft/test/support/parts"
 )
 
 // probe is a request whose real and injected failures are compared.

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	api "github.com/spoolraft/spoolraft/client"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
 // BenchmarkIngestCost compares the CPU time that three nodes need for keyed Kafka records with that for the

@@ -15,9 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/spoolraft/spoolraft/channel/kafka/kafkatest"
 	api "github.com/spoolraft/spoolraft/client"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
+	"github.com/spoolraft/spoolraft/test/support/kafkatest"
 )
 
 var soak = flag.Duration("soak", 0, "for how long TestKafka has nodes and three brokers fail, rather than one broker twice")

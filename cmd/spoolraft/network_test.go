@@ -6,7 +6,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/spoolraft/spoolraft/internal/proxy"
+	"github.com/spoolraft/spoolraft/test/support/proxy"
 )
 
 // peerNetwork relays the connections between members, and can cut one off.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	api "github.com/spoolraft/spoolraft/client"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
 // TestRecvStrandsNothing ends "spoolraft recv" while it holds a leased message, in each way that a shell

@@ -14,7 +14,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/cli"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/server"
-	"github.com/spoolraft/spoolraft/internal/releases"
+	"github.com/spoolraft/spoolraft/test/support/releases"
 )
 
 // Every command and flag in the latest release's help still exists.

@@ -14,7 +14,7 @@ import (
 
 	api "github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/internal/sleep"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
 // BenchmarkSchedules measures three nodes whose schedules are all due in the same second. The leader is killed

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	api "github.com/spoolraft/spoolraft/client"
-	"github.com/spoolraft/spoolraft/internal/proxy"
 	"github.com/spoolraft/spoolraft/internal/sleep"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
+	"github.com/spoolraft/spoolraft/test/support/proxy"
 )
 
 var scheduleKills = flag.Int("schedule-kills", 1, "how often TestScheduleThroughFaults kills a leader and partitions the next one")

@@ -5,8 +5,8 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/spoolraft/spoolraft/channel/redis/redistest"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
+	"github.com/spoolraft/spoolraft/test/support/redistest"
 )
 
 // A channel that stores its deduplication keys in Redis detects duplicates across nodes. It rejects

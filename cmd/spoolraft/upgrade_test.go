@@ -15,7 +15,7 @@ import (
 	api "github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
 var everyMix = flag.Bool("every-mix", false, "make TestUpgrade try every combination of old and new nodes, with rollbacks")

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	api "github.com/spoolraft/spoolraft/client"
-	"github.com/spoolraft/spoolraft/internal/filler"
+	"github.com/spoolraft/spoolraft/test/support/filler"
 )
 
 // orderPayload returns a payload that nodes compress.

@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	api "github.com/spoolraft/spoolraft/client"
-	"github.com/spoolraft/spoolraft/internal/filler"
-	"github.com/spoolraft/spoolraft/internal/testtier"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
+	"github.com/spoolraft/spoolraft/test/support/filler"
+	"github.com/spoolraft/spoolraft/test/support/testtier"
 )
 
 // TestUpgradeAndRollBack holds an upgrade from the latest release, upgrades every node under load, takes snapshots,

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/spoolraft/spoolraft/internal/testtier"
-	"github.com/spoolraft/spoolraft/test/parts"
+	"github.com/spoolraft/spoolraft/test/support/parts"
+	"github.com/spoolraft/spoolraft/test/support/testtier"
 )
 
 const root = "../.."

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
 // Each fault rule that delays requests reports LongestWaitMs, the longest delay for which the client of a

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/spoolraft/spoolraft/internal/testsite"
+	"github.com/spoolraft/spoolraft/test/support/testsite"
 )
 
 func TestBusyProcessKeepsItsJobWhileSiblingsGetTheNext(t *testing.T) {

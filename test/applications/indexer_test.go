@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/client"
-	"github.com/spoolraft/spoolraft/internal/testtier"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
+	"github.com/spoolraft/spoolraft/test/support/testtier"
 )
 
 const (

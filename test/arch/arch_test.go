@@ -12,7 +12,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/spoolraft/spoolraft/internal/testtier"
+	"github.com/spoolraft/spoolraft/test/support/testtier"
 )
 
 const module = "github.com/spoolraft/spoolraft"
@@ -84,7 +84,7 @@ var mayImport = map[string][]string{
 	"client":   nil,
 	"console":  nil,
 	"cmd":      {"httpapi/schedule", "client", "console", "httpapi", "cluster", "channel", "snapshot", "backlog", "fsm", "budget", "durable"},
-	"jepsen":   {"test", "internal"}, // The harness's tests use test/await.
+	"jepsen":   {"test", "internal"}, // The harness's tests use test/support/await.
 	"test":     {"internal"},
 	"internal": nil, // These packages are test helpers, except for the shared libraries listed below.
 	"docs":     nil, // The examples use only HTTP, like a reader's own program.
@@ -96,7 +96,7 @@ var mayImport = map[string][]string{
 
 // testHelpers lists the packages that a test support package may import in addition to those in mayImport.
 // A test support package is one whose name ends in "test", such as redistest.
-var testHelpers = []string{"test/parts", "internal/testtool"}
+var testHelpers = []string{"test/support/parts", "test/support/testtool"}
 
 // libraries lists the packages that every package may import, except for the fault harness.
 // TestMachineIsPure also forbids the state machine to import them, except for fsm/internal/compress, internal/decode and fsm/internal/mac.
@@ -119,10 +119,10 @@ func TestImportDirections(t *testing.T) {
 			if ours && slices.Contains(testHelpers, name) && strings.HasSuffix(p.name(), "test") {
 				continue
 			}
-			if name == "internal/mutant" && p.name() == "fsm/internal/planted" { // This command only runs tests.
+			if name == "test/support/mutant" && p.name() == "test/support/planted" { // This command only runs tests.
 				continue
 			}
-			if name == "internal/filler" && p.name() == "cluster/internal/sim" { // So does the simulator.
+			if name == "test/support/filler" && p.name() == "cluster/internal/sim" { // So does the simulator.
 				continue
 			}
 			if ours && slices.Contains(libraries, name) {
@@ -227,7 +227,7 @@ var pure = []string{
 
 // inMachine reports whether the package is part of the state machine.
 func (p *pkg) inMachine() bool {
-	isContainer := strings.HasPrefix(p.name(), "fsm/internal/") && p.name() != "fsm/internal/planted"
+	isContainer := strings.HasPrefix(p.name(), "fsm/internal/") && p.name() != "test/support/planted"
 	return p.name() == "fsm" || p.name() == "internal/decode" || isContainer
 }
 

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/spoolraft/spoolraft/internal/testtier"
+	"github.com/spoolraft/spoolraft/test/support/testtier"
 )
 
 // The server must build for macOS and Windows. Checking its types takes seconds, whereas compiling it takes minutes.

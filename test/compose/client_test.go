@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
 const (

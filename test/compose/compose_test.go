@@ -8,8 +8,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/spoolraft/spoolraft/internal/testtier"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
+	"github.com/spoolraft/spoolraft/test/support/testtier"
 )
 
 // progress is the number of sends that each producer must complete during a fault. A producer starts each

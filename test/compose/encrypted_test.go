@@ -15,8 +15,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/spoolraft/spoolraft/internal/testtool"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
+	"github.com/spoolraft/spoolraft/test/support/testtool"
 )
 
 // encrypt bootstraps a new cluster by following the instructions in docker-compose.tls.yml. It

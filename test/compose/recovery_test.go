@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/spoolraft/spoolraft/test/parts"
+	"github.com/spoolraft/spoolraft/test/support/parts"
 )
 
 // TestRecoveryPage pastes the steps that recover the development cluster, and also the restore with half a backup.

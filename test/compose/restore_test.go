@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spoolraft/spoolraft/internal/filler"
-	"github.com/spoolraft/spoolraft/internal/testtool"
+	"github.com/spoolraft/spoolraft/test/support/filler"
+	"github.com/spoolraft/spoolraft/test/support/testtool"
 )
 
 var backupMiB = flag.Int("backup-mib", 160, "size of the backup that TestRestoreInImage restores")

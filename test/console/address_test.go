@@ -15,8 +15,8 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/spoolraft/spoolraft/client"
-	"github.com/spoolraft/spoolraft/internal/testtier"
-	"github.com/spoolraft/spoolraft/test/parts"
+	"github.com/spoolraft/spoolraft/test/support/parts"
+	"github.com/spoolraft/spoolraft/test/support/testtier"
 )
 
 // startNode starts a one-node cluster that accepts the API key "dev". It returns the node, and

@@ -17,8 +17,8 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/spoolraft/spoolraft/client"
-	"github.com/spoolraft/spoolraft/internal/testtool"
-	"github.com/spoolraft/spoolraft/test/parts"
+	"github.com/spoolraft/spoolraft/test/support/parts"
+	"github.com/spoolraft/spoolraft/test/support/testtool"
 )
 
 // lossyProxy is a proxy that lets the node act on a change, and then answers it with 504.

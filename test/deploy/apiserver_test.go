@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spoolraft/spoolraft/internal/releases"
-	"github.com/spoolraft/spoolraft/internal/testtool"
-	"github.com/spoolraft/spoolraft/test/await"
-	"github.com/spoolraft/spoolraft/test/parts"
+	"github.com/spoolraft/spoolraft/test/support/await"
+	"github.com/spoolraft/spoolraft/test/support/parts"
+	"github.com/spoolraft/spoolraft/test/support/releases"
+	"github.com/spoolraft/spoolraft/test/support/testtool"
 )
 
 // controlPlane is etcd, an API server and the controllers that create pods. It has no nodes, so

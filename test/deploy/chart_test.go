@@ -17,7 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/spoolraft/spoolraft/internal/testtool"
+	"github.com/spoolraft/spoolraft/test/support/testtool"
 )
 
 const chart = root + "/deploy/helm"

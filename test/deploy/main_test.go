@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/spoolraft/spoolraft/test/parts"
+	"github.com/spoolraft/spoolraft/test/support/parts"
 )
 
 var binaryDir string

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spoolraft/spoolraft/internal/releases"
+	"github.com/spoolraft/spoolraft/test/support/releases"
 )
 
 // TestRealPods takes one installation through the manual's runbooks, under keyed sends.

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/internal/sleep"
-	"github.com/spoolraft/spoolraft/internal/testtool"
+	"github.com/spoolraft/spoolraft/test/support/testtool"
 )
 
 var (

@@ -3,7 +3,7 @@ package deploy
 import (
 	"testing"
 
-	"github.com/spoolraft/spoolraft/internal/testtool"
+	"github.com/spoolraft/spoolraft/test/support/testtool"
 )
 
 func TestRestoreIntoASubdirectory(t *testing.T) {

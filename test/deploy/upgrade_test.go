@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/spoolraft/spoolraft/internal/releases"
-	"github.com/spoolraft/spoolraft/internal/testtool"
+	"github.com/spoolraft/spoolraft/test/support/releases"
+	"github.com/spoolraft/spoolraft/test/support/testtool"
 )
 
 // helm returns the command that installs or upgrades the release named shop.

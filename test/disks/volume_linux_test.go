@@ -13,8 +13,8 @@ import (
 
 	"github.com/spoolraft/spoolraft/internal/disk/durable"
 	"github.com/spoolraft/spoolraft/internal/disk/rawdisk"
-	"github.com/spoolraft/spoolraft/internal/testtool"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
+	"github.com/spoolraft/spoolraft/test/support/testtool"
 )
 
 // TestMain runs the tests in a mount namespace, so that no mount or loop device outlives them.

@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spoolraft/spoolraft/internal/testtier"
-	"github.com/spoolraft/spoolraft/test/parts"
+	"github.com/spoolraft/spoolraft/test/support/parts"
+	"github.com/spoolraft/spoolraft/test/support/testtier"
 )
 
 var otherBinary = flag.String("binary", "", "the server that the tests of a shared node run, instead of the working tree's")

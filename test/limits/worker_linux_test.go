@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/client"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
 // TestAWorkerRidesOutRefusedPolls starts more polls than fit under the worker's own key, until one of the worker's is

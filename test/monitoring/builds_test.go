@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/client"
-	"github.com/spoolraft/spoolraft/internal/mutant"
-	"github.com/spoolraft/spoolraft/test/await"
-	"github.com/spoolraft/spoolraft/test/parts"
+	"github.com/spoolraft/spoolraft/test/support/await"
+	"github.com/spoolraft/spoolraft/test/support/mutant"
+	"github.com/spoolraft/spoolraft/test/support/parts"
 )
 
 // rollBackAfter upgrades a cluster to the given binary, and then rolls one node back to its old

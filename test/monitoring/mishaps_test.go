@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/client"
-	"github.com/spoolraft/spoolraft/internal/testtier"
-	"github.com/spoolraft/spoolraft/internal/testtool"
-	"github.com/spoolraft/spoolraft/test/parts"
+	"github.com/spoolraft/spoolraft/test/support/parts"
+	"github.com/spoolraft/spoolraft/test/support/testtier"
+	"github.com/spoolraft/spoolraft/test/support/testtool"
 )
 
 // mishap is an incident that needs no cluster of its own, because its alert's labels tell it from the others.

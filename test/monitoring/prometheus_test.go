@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spoolraft/spoolraft/test/parts"
+	"github.com/spoolraft/spoolraft/test/support/parts"
 )
 
 // server is a running Prometheus.

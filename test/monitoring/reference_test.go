@@ -14,9 +14,9 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/client"
-	"github.com/spoolraft/spoolraft/internal/testtier"
-	"github.com/spoolraft/spoolraft/internal/testtool"
-	"github.com/spoolraft/spoolraft/test/parts"
+	"github.com/spoolraft/spoolraft/test/support/parts"
+	"github.com/spoolraft/spoolraft/test/support/testtier"
+	"github.com/spoolraft/spoolraft/test/support/testtool"
 )
 
 // documented returns "TYPE LABEL..." for each metric in the reference.

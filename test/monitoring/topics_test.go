@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/client"
-	"github.com/spoolraft/spoolraft/internal/filler"
-	"github.com/spoolraft/spoolraft/test/parts"
+	"github.com/spoolraft/spoolraft/test/support/filler"
+	"github.com/spoolraft/spoolraft/test/support/parts"
 )
 
 // neglectSubscribers creates a topic in a new spool, with two subscribed queues. It deletes one queue, and

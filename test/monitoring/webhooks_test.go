@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/spoolraft/spoolraft/test/parts"
+	"github.com/spoolraft/spoolraft/test/support/parts"
 )
 
 // rejectWebhooks delivers to a channel whose queue does not exist.

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spoolraft/spoolraft/test/await"
-	"github.com/spoolraft/spoolraft/test/parts"
+	"github.com/spoolraft/spoolraft/test/support/await"
+	"github.com/spoolraft/spoolraft/test/support/parts"
 )
 
 // promisedTime is the time within which a quorum of good nodes must accept sends again.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/client"
-	"github.com/spoolraft/spoolraft/test/parts"
+	"github.com/spoolraft/spoolraft/test/support/parts"
 )
 
 // BenchmarkJobs runs three bulk jobs on a million messages of 100 bytes, in a three-node cluster. The jobs

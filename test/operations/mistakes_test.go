@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/spoolraft/spoolraft/test/parts"
+	"github.com/spoolraft/spoolraft/test/support/parts"
 )
 
 // This file has the steps of TestSequences in which the operator makes a mistake, and then follows the manual.

@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spoolraft/spoolraft/internal/testtier"
-	"github.com/spoolraft/spoolraft/test/parts"
+	"github.com/spoolraft/spoolraft/test/support/parts"
+	"github.com/spoolraft/spoolraft/test/support/testtier"
 )
 
 // pageTimeout bounds the examples of one page. Installing Python packages takes minutes on a busy machine.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/client"
-	"github.com/spoolraft/spoolraft/test/parts"
+	"github.com/spoolraft/spoolraft/test/support/parts"
 )
 
 // BenchmarkPriorities fills a queue of a three-node cluster and drains it, in batches of 100 from eight clients.

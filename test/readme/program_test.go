@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/spoolraft/spoolraft/internal/testtool"
-	"github.com/spoolraft/spoolraft/test/parts"
+	"github.com/spoolraft/spoolraft/test/support/parts"
+	"github.com/spoolraft/spoolraft/test/support/testtool"
 )
 
 func TestTheProgramProcessesAMessageAfterTheTour(t *testing.T) {

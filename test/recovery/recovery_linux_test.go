@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/client"
-	"github.com/spoolraft/spoolraft/internal/filler"
-	"github.com/spoolraft/spoolraft/test/await"
-	"github.com/spoolraft/spoolraft/test/parts"
+	"github.com/spoolraft/spoolraft/test/support/await"
+	"github.com/spoolraft/spoolraft/test/support/filler"
+	"github.com/spoolraft/spoolraft/test/support/parts"
 )
 
 var (

@@ -11,8 +11,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/spoolraft/spoolraft/internal/testtool"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
+	"github.com/spoolraft/spoolraft/test/support/testtool"
 )
 
 // prometheusConfig is the manual's, except that it evaluates the rules more often.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/spoolraft/spoolraft/internal/testtool"
+	"github.com/spoolraft/spoolraft/test/support/testtool"
 )
 
 const (

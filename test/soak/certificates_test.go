@@ -7,8 +7,8 @@ import (
 	"crypto/tls"
 	"encoding/pem"
 
-	"github.com/spoolraft/spoolraft/internal/testtool"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
+	"github.com/spoolraft/spoolraft/test/support/testtool"
 )
 
 // withAuthorities runs a script that can use the stand-ins for outside CAs.

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/spoolraft/spoolraft/channel/kafka/kafkatest"
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/test/support/kafkatest"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spoolraft/spoolraft/internal/filler"
+	"github.com/spoolraft/spoolraft/test/support/filler"
 )
 
 // payload returns a payload that starts with an id and its own size, and that a node cannot compress.

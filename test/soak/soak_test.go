@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spoolraft/spoolraft/internal/testtier"
+	"github.com/spoolraft/spoolraft/test/support/testtier"
 )
 
 var (

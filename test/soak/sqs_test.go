@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/internal/sleep"
-	"github.com/spoolraft/spoolraft/test/parts"
+	"github.com/spoolraft/spoolraft/test/support/parts"
 )
 
 type object = map[string]any

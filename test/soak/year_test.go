@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/internal/sleep"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
 // patience bounds each wait for the cluster.

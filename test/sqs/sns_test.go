@@ -15,7 +15,7 @@ import (
 	"gocloud.dev/pubsub"
 	"gocloud.dev/pubsub/awssnssqs"
 
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
 func TestANotificationWrapsThePublishedMessage(t *testing.T) {

@@ -19,7 +19,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sqs/types"
 
 	native "github.com/spoolraft/spoolraft/client"
-	"github.com/spoolraft/spoolraft/internal/filler"
+	"github.com/spoolraft/spoolraft/test/support/filler"
 )
 
 var (

@@ -16,7 +16,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/spoolraft/spoolraft/client"
-	"github.com/spoolraft/spoolraft/test/parts"
+	"github.com/spoolraft/spoolraft/test/support/parts"
 )
 
 // shellSite is a test environment (see [site]) that can start "spoolraft work" with any arguments.

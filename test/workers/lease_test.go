@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/client"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
 // startAndFreeze starts a worker, and freezes it while the response with its first message is on its way.

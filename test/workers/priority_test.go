@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/client"
-	"github.com/spoolraft/spoolraft/internal/filler"
-	"github.com/spoolraft/spoolraft/test/parts"
+	"github.com/spoolraft/spoolraft/test/support/filler"
+	"github.com/spoolraft/spoolraft/test/support/parts"
 )
 
 // BenchmarkUrgent measures how soon each worker starts an urgent job behind a million bulk messages. Their

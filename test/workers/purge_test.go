@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/client"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
 // deletedCustomer follows the guide's procedure for deleting a tenant during a throttled redrive. The customer's one

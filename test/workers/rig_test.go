@@ -17,9 +17,9 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/client"
-	"github.com/spoolraft/spoolraft/internal/testtool"
-	"github.com/spoolraft/spoolraft/test/await"
-	"github.com/spoolraft/spoolraft/test/parts"
+	"github.com/spoolraft/spoolraft/test/support/await"
+	"github.com/spoolraft/spoolraft/test/support/parts"
+	"github.com/spoolraft/spoolraft/test/support/testtool"
 )
 
 // kind is one of the worker implementations.

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/spoolraft/spoolraft/internal/testtool"
+	"github.com/spoolraft/spoolraft/test/support/testtool"
 )
 
 // typescriptKind builds the TypeScript package of the checkout at root, and returns its worker.

@@ -27,7 +27,7 @@ import spoolraft
 ROOT = Path(__file__).resolve().parents[3]
 # The commit of each release, by name.
 RELEASES = dict(
-    line.split()[:2] for line in (ROOT / "internal/releases/releases.txt").read_text().splitlines() if line[0] != "#"
+    line.split()[:2] for line in (ROOT / "test/support/releases/releases.txt").read_text().splitlines() if line[0] != "#"
 )
 
 _spools = itertools.count()
@@ -217,7 +217,7 @@ def spool(cluster: list[str]) -> Spool:
 
 def need(tool: str) -> str:
     """Returns the path of an outside tool, or skips the test."""
-    command = ["go", "run", "./internal/testtool/need", tool]
+    command = ["go", "run", "./test/support/testtool/need", tool]
     program = subprocess.run(command, cwd=ROOT, check=True, stdout=subprocess.PIPE, text=True).stdout.strip()
     return program or pytest.skip(f"{tool} is missing")
 

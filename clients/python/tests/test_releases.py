@@ -22,9 +22,9 @@ def test_public_names_and_signatures_are_kept(tmp_path: Path) -> None:
         for change in griffe.find_breaking_changes(load(tmp_path), load(ROOT))
         if change.kind is not griffe.BreakageKind.ATTRIBUTE_CHANGED_VALUE  # This kind compares source text.
     }
-    lines = (ROOT / "internal/releases/breaks.txt").read_text().splitlines()
+    lines = (ROOT / "test/support/releases/breaks.txt").read_text().splitlines()
     listed = {line for line in lines if line.startswith("python: ")}
-    assert found == listed, "internal/releases/breaks.txt must list exactly the deliberate breaks"
+    assert found == listed, "test/support/releases/breaks.txt must list exactly the deliberate breaks"
 
 
 DUMP = """

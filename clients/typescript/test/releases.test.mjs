@@ -13,7 +13,7 @@ const root = join(import.meta.dirname, "..");
 const tsc = join(root, "node_modules/.bin/tsc");
 const read = (...path) => readFileSync(join(...path), "utf8");
 
-const linesOf = (file) => read(root, "../../internal/releases", file).trimEnd().split("\n");
+const linesOf = (file) => read(root, "../../test/support/releases", file).trimEnd().split("\n");
 
 const [, commit] = linesOf("releases.txt").at(-1).split(" ");
 const deliberateBreaks = linesOf("breaks.txt").filter((line) => line.startsWith("typescript: "));
@@ -83,7 +83,7 @@ test("the names of the latest release are kept", { skip }, (t) => {
   const { exports } = JSON.parse(read(root, "package.json"));
   assert.deepEqual({ ...exports, ...JSON.parse(read(dir, "package.json")).exports }, exports);
   const { breaks, errors } = compare(dir);
-  const advice = `internal/releases/breaks.txt must have exactly these lines for TypeScript:\n${breaks.join("\n")}`;
+  const advice = `test/support/releases/breaks.txt must have exactly these lines for TypeScript:\n${breaks.join("\n")}`;
   assert.deepEqual(breaks, deliberateBreaks.sort(), `${advice}\n\n${errors}`);
 
   // The comparison must notice the loss of a function, a type, a method and an optional field.

@@ -16,7 +16,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/internal/versions"
 	"github.com/spoolraft/spoolraft/cluster/internal/waits"
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
 // leader holds the parts that a command passes through on a single node. The node has a queue named q.

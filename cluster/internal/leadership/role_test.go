@@ -12,7 +12,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/internal/versions"
 	"github.com/spoolraft/spoolraft/cluster/internal/waits"
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
 // elected starts a single node, waits until it is the serving leader, and returns its Role.

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
 // socketPair returns both ends of a TCP connection, which supports non-blocking writes, or of a

@@ -12,7 +12,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/cluster/internal/parttest"
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/filler"
+	"github.com/spoolraft/spoolraft/test/support/filler"
 )
 
 func TestOnlyACommandThatIsInNoLogIsOfferedAgain(t *testing.T) {

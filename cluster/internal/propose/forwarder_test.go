@@ -11,7 +11,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/cluster/internal/peer"
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
 func TestSmallCommandsAreForwardedPastLargeOnes(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/cluster/internal/peer"
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
 func TestTicketsNameForwardedSendsAndAcks(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/fsm/worklimit"
-	"github.com/spoolraft/spoolraft/internal/filler"
+	"github.com/spoolraft/spoolraft/test/support/filler"
 )
 
 var exploredQueues = []string{"a", "b", strings.Repeat("c", fsm.MaxNameBytes)}

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/filler"
+	"github.com/spoolraft/spoolraft/test/support/filler"
 )
 
 // maxTimeError is how far log time, the clock that stamps log entries, may be from the true time while one

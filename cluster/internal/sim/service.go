@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/filler"
+	"github.com/spoolraft/spoolraft/test/support/filler"
 )
 
 // This file checks how well the cluster serves its clients.

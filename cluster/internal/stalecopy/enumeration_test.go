@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/cluster/member"
-	"github.com/spoolraft/spoolraft/internal/testtier"
+	"github.com/spoolraft/spoolraft/test/support/testtier"
 )
 
 // condition is the initial situation of one member.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
-	"github.com/spoolraft/spoolraft/test/parts"
+	"github.com/spoolraft/spoolraft/test/support/parts"
 )
 
 // newTestClient returns a client that records into a throwaway history.

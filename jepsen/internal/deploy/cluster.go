@@ -9,10 +9,10 @@ import (
 	"regexp"
 	"time"
 
-	"github.com/spoolraft/spoolraft/internal/dice"
-	"github.com/spoolraft/spoolraft/internal/proxy"
 	"github.com/spoolraft/spoolraft/jepsen/internal/client"
 	"github.com/spoolraft/spoolraft/jepsen/internal/fusefs"
+	"github.com/spoolraft/spoolraft/test/support/dice"
+	"github.com/spoolraft/spoolraft/test/support/proxy"
 )
 
 // Cluster is a set of nodes.

@@ -3,7 +3,7 @@ package deploy
 import (
 	"testing"
 
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
 // Restoring a saved copy of a node's data directory discards later changes. A clone, which is a second

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/spoolraft/spoolraft/internal/dice"
 	"github.com/spoolraft/spoolraft/jepsen/internal/fusefs"
+	"github.com/spoolraft/spoolraft/test/support/dice"
 )
 
 // mountDisk mounts the disk on the node's data directory. It mounts on the thread that starts all node

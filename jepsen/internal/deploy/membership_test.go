@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
 func TestNodesJoinAndLeave(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/spoolraft/spoolraft/internal/proxy"
 	"github.com/spoolraft/spoolraft/jepsen/internal/fusefs"
+	"github.com/spoolraft/spoolraft/test/support/proxy"
 )
 
 // restartDelay is how long a node stays down after an unexpected exit.

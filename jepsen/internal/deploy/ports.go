@@ -17,7 +17,7 @@ const (
 
 // reservations holds the ports that this process has reserved. A reservation prevents every test process,
 // including this one, from choosing the port of a node that is down. Each reservation is an abstract Unix
-// socket, with the same naming scheme as in package test/parts.
+// socket, with the same naming scheme as in package test/support/parts.
 var reservations struct {
 	sync.Mutex
 	held []net.Listener

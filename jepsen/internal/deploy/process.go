@@ -10,9 +10,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/spoolraft/spoolraft/internal/proxy"
 	"github.com/spoolraft/spoolraft/jepsen/internal/client"
 	"github.com/spoolraft/spoolraft/jepsen/internal/fusefs"
+	"github.com/spoolraft/spoolraft/test/support/proxy"
 )
 
 // ProcessOptions configure a cluster of processes.

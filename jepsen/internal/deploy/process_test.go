@@ -12,11 +12,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spoolraft/spoolraft/internal/dice"
-	"github.com/spoolraft/spoolraft/internal/proxy"
-	"github.com/spoolraft/spoolraft/internal/testtier"
-	"github.com/spoolraft/spoolraft/internal/testtool"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
+	"github.com/spoolraft/spoolraft/test/support/dice"
+	"github.com/spoolraft/spoolraft/test/support/proxy"
+	"github.com/spoolraft/spoolraft/test/support/testtier"
+	"github.com/spoolraft/spoolraft/test/support/testtool"
 )
 
 func startStubs(t *testing.T, disks bool) *Process {

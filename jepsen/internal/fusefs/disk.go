@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/spoolraft/spoolraft/internal/dice"
+	"github.com/spoolraft/spoolraft/test/support/dice"
 )
 
 const (

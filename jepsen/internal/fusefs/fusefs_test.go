@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/spoolraft/spoolraft/internal/dice"
-	"github.com/spoolraft/spoolraft/internal/testtool"
+	"github.com/spoolraft/spoolraft/test/support/dice"
+	"github.com/spoolraft/spoolraft/test/support/testtool"
 )
 
 // rig holds a disk and its mount. Each power loss replaces the mount.

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/spoolraft/spoolraft/internal/dice"
 	"github.com/spoolraft/spoolraft/jepsen/internal/deploy"
+	"github.com/spoolraft/spoolraft/test/support/dice"
 )
 
 // maxClockJump is the largest offset that the clock fault applies.

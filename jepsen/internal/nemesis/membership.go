@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/spoolraft/spoolraft/internal/dice"
 	"github.com/spoolraft/spoolraft/jepsen/internal/deploy"
+	"github.com/spoolraft/spoolraft/test/support/dice"
 )
 
 // Operations returns the names of the faults that are routine operator actions. These faults break

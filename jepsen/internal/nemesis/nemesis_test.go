@@ -12,12 +12,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spoolraft/spoolraft/internal/dice"
-	"github.com/spoolraft/spoolraft/internal/proxy"
 	"github.com/spoolraft/spoolraft/jepsen/internal/client"
 	"github.com/spoolraft/spoolraft/jepsen/internal/deploy"
 	"github.com/spoolraft/spoolraft/jepsen/internal/fusefs"
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
+	"github.com/spoolraft/spoolraft/test/support/dice"
+	"github.com/spoolraft/spoolraft/test/support/proxy"
 )
 
 // recordingCluster is a fake cluster that only records the calls that it receives.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/spoolraft/spoolraft/internal/proxy"
 	"github.com/spoolraft/spoolraft/jepsen/internal/deploy"
+	"github.com/spoolraft/spoolraft/test/support/proxy"
 )
 
 func list(nodes []string) string { return strings.Join(nodes, ",") }

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/spoolraft/spoolraft/internal/dice"
 	"github.com/spoolraft/spoolraft/jepsen/internal/client"
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
+	"github.com/spoolraft/spoolraft/test/support/dice"
 )
 
 // bulk is the workload that uses batches to send and receive messages and to end their leases, for example

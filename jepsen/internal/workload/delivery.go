@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/spoolraft/spoolraft/internal/dice"
 	"github.com/spoolraft/spoolraft/jepsen/internal/client"
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
+	"github.com/spoolraft/spoolraft/test/support/dice"
 )
 
 // These are the queues of the delivery workload.

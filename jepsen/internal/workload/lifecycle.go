@@ -3,9 +3,9 @@ package workload
 import (
 	"context"
 
-	"github.com/spoolraft/spoolraft/internal/dice"
 	"github.com/spoolraft/spoolraft/jepsen/internal/client"
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
+	"github.com/spoolraft/spoolraft/test/support/dice"
 )
 
 // lifecycle is the workload that takes messages through every state, using both valid and stale tokens,

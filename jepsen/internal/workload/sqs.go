@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/spoolraft/spoolraft/internal/dice"
 	"github.com/spoolraft/spoolraft/jepsen/internal/client"
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
+	"github.com/spoolraft/spoolraft/test/support/dice"
 )
 
 // UsesSQS reports whether a workload drives the SQS API.

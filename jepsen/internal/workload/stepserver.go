@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/spoolraft/spoolraft/internal/dice"
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
+	"github.com/spoolraft/spoolraft/test/support/dice"
 )
 
 // stepServer is the HTTP backend that a channel calls as a step of processing a request. It randomly

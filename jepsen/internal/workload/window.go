@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/spoolraft/spoolraft/internal/dice"
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
+	"github.com/spoolraft/spoolraft/test/support/dice"
 )
 
 // window is the workload that changes a queue's deduplication window and recreates the queue,

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/spoolraft/spoolraft/internal/dice"
 	"github.com/spoolraft/spoolraft/jepsen/internal/client"
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
+	"github.com/spoolraft/spoolraft/test/support/dice"
 )
 
 // Queue is a queue that a workload needs.

@@ -4,7 +4,7 @@ set -euo pipefail
 here=$(dirname "$(realpath "$0")")
 root=$(git rev-parse --show-toplevel)
 for tool in cgroup-v1 containerd coredns etcd helm host-local iptables kube-apiserver kubectl kubelet; do
-  found=$(go -C "$root" run ./internal/testtool/need $tool)
+  found=$(go -C "$root" run ./test/support/testtool/need $tool)
   [ -n "$found" ] || exit 0 # The suite names the missing tool.
   PATH=$PATH:$(dirname "$found")
 done

@@ -11,7 +11,7 @@ import (
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/apply"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/testtier"
+	"github.com/spoolraft/spoolraft/test/support/testtier"
 )
 
 func (s shell) plan(files queueFiles, flags string) (plan apply.Plan) {

@@ -16,7 +16,7 @@ import (
 	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/apply"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
-	"github.com/spoolraft/spoolraft/internal/testtier"
+	"github.com/spoolraft/spoolraft/test/support/testtier"
 )
 
 // configuration is what files can declare in a spool.

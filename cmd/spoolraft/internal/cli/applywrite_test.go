@@ -13,7 +13,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
-	"github.com/spoolraft/spoolraft/internal/testtier"
+	"github.com/spoolraft/spoolraft/test/support/testtier"
 )
 
 // copiesByFiles checks that a spool's written files change nothing in it, and give an empty spool its configuration.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
-	"github.com/spoolraft/spoolraft/test/parts"
+	"github.com/spoolraft/spoolraft/test/support/parts"
 )
 
 // bench rejects invalid arguments before it creates a queue.

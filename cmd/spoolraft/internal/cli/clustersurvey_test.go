@@ -12,7 +12,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
-	"github.com/spoolraft/spoolraft/test/parts"
+	"github.com/spoolraft/spoolraft/test/support/parts"
 )
 
 func serveStatus(t *testing.T, r reply, requests *atomic.Int32) string {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/test/parts"
+	"github.com/spoolraft/spoolraft/test/support/parts"
 )
 
 func TestFinishUpgradeNamesTheMemberAtTheLastAddress(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
 // TestContexts checks which cluster and API key a command uses.

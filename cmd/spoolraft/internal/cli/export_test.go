@@ -12,8 +12,8 @@ import (
 
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/testtier"
 	"github.com/spoolraft/spoolraft/snapshot"
+	"github.com/spoolraft/spoolraft/test/support/testtier"
 )
 
 // exportFrom runs export without a server, and checks its exit code and a part of its standard error.

@@ -17,8 +17,8 @@ import (
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/offline"
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/releases"
-	"github.com/spoolraft/spoolraft/internal/testtier"
+	"github.com/spoolraft/spoolraft/test/support/releases"
+	"github.com/spoolraft/spoolraft/test/support/testtier"
 )
 
 // recordedData unpacks the backup and the data directories of a release.

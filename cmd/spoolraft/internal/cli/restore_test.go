@@ -12,8 +12,8 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/testtier"
 	"github.com/spoolraft/spoolraft/snapshot"
+	"github.com/spoolraft/spoolraft/test/support/testtier"
 )
 
 // stateWith returns a state with one queue of messages of 512 KiB.

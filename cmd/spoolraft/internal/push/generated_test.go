@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/scenario"
+	"github.com/spoolraft/spoolraft/test/support/scenario"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/client"
-	"github.com/spoolraft/spoolraft/internal/scenario"
+	"github.com/spoolraft/spoolraft/test/support/scenario"
 )
 
 // blindRule is a rule that ignores priorities and counts every age from the send.

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/client"
-	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
 // After a second stop signal, the worker has only [abortFor] to release its message. That must be enough

@@ -31,13 +31,7 @@ type pkg struct {
 // name returns the package's path relative to the module.
 func (p *pkg) name() string { return strings.TrimPrefix(strings.TrimPrefix(p.ImportPath, module), "/") }
 
-func (p *pkg) top() string { return rowOf(p.name()) }
-
-// rowOf returns the row of mayImport for a package: its own, or else that of its top directory.
-func rowOf(name string) string {
-	if _, ok := mayImport[name]; ok {
-		return name
-	}
+func topOf(name string) string {
 	top, _, _ := strings.Cut(name, "/")
 	return top
 }
@@ -67,73 +61,73 @@ func list(t *testing.T) []*pkg {
 	}
 }
 
-// mayImport lists the project's packages that each package may import, in addition to its own subpackages.
-// Imports go in one direction, so that each layer can be read, tested and replaced without the layers
-// above it. The fault harness imports no server code, because it could not detect a bug in code that it
-// shared with the server.
+// mayImport has a row for each directory at the top level, with the others that it may import. Imports go in one
+// direction, so that each part can be read, tested and replaced without those above it.
 var mayImport = map[string][]string{
-	"fsm":      nil,
-	"channel":  {"fsm/permit", "fsm"},
-	"snapshot": {"fsm"},
-	"budget":   nil,
-	"history":  nil,
-	"durable":  nil,
-	"backlog":  {"fsm", "durable"},
-	"cluster":  {"fsm/permit", "snapshot", "backlog", "fsm", "budget", "durable", "history"},
-	"httpapi":  {"fsm/permit", "httpapi/schedule", "channel", "fsm", "budget", "history"},
+	"cmd":      {"httpapi", "channel", "cluster", "snapshot", "fsm", "client", "internal"},
+	"httpapi":  {"channel", "fsm", "internal"},
+	"channel":  {"fsm", "internal"},
+	"cluster":  {"snapshot", "fsm", "internal"},
+	"snapshot": {"fsm", "internal"},
+	"fsm":      {"internal"},
+	"internal": nil,
 	"client":   nil,
-	"console":  nil,
-	"cmd":      {"httpapi/schedule", "client", "console", "httpapi", "cluster", "channel", "snapshot", "backlog", "fsm", "budget", "durable"},
-	"jepsen":   {"test", "internal"}, // The harness's tests use test/support/await.
-	"test":     {"internal"},
-	"internal": nil, // These packages are test helpers, except for the shared libraries listed below.
+	"jepsen":   nil, // The fault harness could not detect a bug in code that it shared with the server.
 	"docs":     nil, // The examples use only HTTP, like a reader's own program.
-
-	"fsm/permit":           {"fsm"},
-	"internal/disk/pinned": {"durable"},
-	"httpapi/schedule":     {"fsm"},
+	"test":     nil, // Its helpers import no part, so that the tests of any part can use them.
+	"clients":  nil,
+	"deploy":   nil,
+	"tools":    nil,
 }
 
-// testHelpers lists the packages that a test support package may import in addition to those in mayImport.
-// A test support package is one whose name ends in "test", such as redistest.
-var testHelpers = []string{"test/support/parts", "test/support/testtool"}
+func TestTheTopLevelHasOnlyTheKnownDirectories(t *testing.T) {
+	testtier.NeverCache()
+	entries, err := os.ReadDir("../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	built := []string{"bin", "dist", "node_modules", "out"}
+	for _, entry := range entries {
+		_, known := mayImport[entry.Name()]
+		isSource := entry.IsDir() && !strings.HasPrefix(entry.Name(), ".") && !slices.Contains(built, entry.Name())
+		if isSource && !known {
+			t.Errorf("%s is a new directory at the top level: move it into the part that owns it", entry.Name())
+		}
+	}
+}
 
-// libraries lists the packages that every package may import, except for the fault harness.
-// TestMachineIsPure also forbids the state machine to import them, except for fsm/internal/compress, internal/decode and fsm/internal/mac.
-var libraries = []string{"internal/duetime", "fsm/worklimit", "fsm/internal/compress", "internal/deadconn", "internal/decode", "internal/disk/diskspace", "internal/filter", "internal/jsonscan", "internal/loss", "fsm/internal/mac", "internal/disk/pinned", "internal/disk/rawdisk", "cluster/internal/scratch", "internal/sleep", "internal/statustext", "internal/throttle", "internal/disk/vfs", "internal/zones"}
+// helpers is the directory of the tests' helpers. Besides tests, only the programs in testPrograms may import them.
+const helpers = "test/support"
+
+var testPrograms = []string{"jepsen", "cluster/internal/sim"}
 
 func TestImportDirections(t *testing.T) {
 	for _, p := range list(t) {
-		allowed, known := mayImport[p.top()]
-		if !known {
-			t.Errorf("%s is in no row of mayImport: say what it may import", p.ImportPath)
-			continue
-		}
+		top := topOf(p.name())
+		isTestProgram := slices.ContainsFunc(testPrograms, func(program string) bool { return matches(p.name(), program) })
 		imports := p.Imports
-		if p.top() == "jepsen" {
+		if top == "jepsen" {
 			imports = slices.Concat(p.Imports, p.TestImports, p.XTestImports)
 		}
 		for _, path := range imports {
 			name, ours := strings.CutPrefix(path, module+"/")
-			top := rowOf(name)
-			if ours && slices.Contains(testHelpers, name) && strings.HasSuffix(p.name(), "test") {
-				continue
+			allowed := topOf(name) == top || slices.Contains(mayImport[top], topOf(name))
+			helpsTest := isTestProgram && matches(name, helpers)
+			if ours && !allowed && !helpsTest {
+				t.Errorf("%s imports %s; it may import only %v of ours", p.name(), name, mayImport[top])
 			}
-			if name == "test/support/mutant" && p.name() == "test/support/planted" { // This command only runs tests.
-				continue
-			}
-			if name == "test/support/filler" && p.name() == "cluster/internal/sim" { // So does the simulator.
-				continue
-			}
-			if ours && slices.Contains(libraries, name) {
-				if p.top() == "jepsen" {
-					t.Errorf("%s imports %s, which is server code", p.name(), name)
-				}
-				continue
-			}
-			if ours && top != p.top() && !slices.Contains(allowed, top) {
-				t.Errorf("%s imports %s; it may import only %v of ours", p.name(), name, allowed)
-			}
+		}
+	}
+}
+
+func TestInternalHasOnlyTheProductsLibraries(t *testing.T) {
+	linked, err := exec.Command("go", "list", "-deps", module+"/cmd/spoolraft").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, p := range list(t) {
+		if topOf(p.name()) == "internal" && !slices.Contains(strings.Fields(string(linked)), p.ImportPath) {
+			t.Errorf("the server does not use %s: move it to %s, or delete it", p.name(), helpers)
 		}
 	}
 }
@@ -141,7 +135,7 @@ func TestImportDirections(t *testing.T) {
 // nodeParts lists the packages under cluster/internal that make up a node. Each package may import only
 // the packages before it in the list, so that it can be read and tested without the later ones.
 var nodeParts = []string{
-	"seam", "simnet", "health", "peer", "stalecopy", "publish", "lifecycle", "raftview", "replica", "mesh", "parttest", "propose", "logtime", "versions",
+	"scratch", "waits", "seam", "simnet", "health", "peer", "stalecopy", "publish", "lifecycle", "raftview", "replica", "mesh", "parttest", "propose", "logtime", "versions",
 	"capacity", "admission", "permissions", "snapshotter", "repair", "leadership", "meeting", "membership",
 }
 
@@ -185,7 +179,7 @@ var onlyIn = []struct{ path, in, reason string }{
 	{module + "/fsm/worklimit", "fsm cluster/internal/sim", "the limits on an entry's work are rules of the log"},
 	{"unsafe", "httpapi cluster fsm/internal/compress internal/jsonscan cmd/spoolraft/internal/proctree", "a payload is taken from a body or a log entry, compressed and validated as JSON, without a copy, and some system calls take a pointer"},
 	{"github.com/klauspost/", "fsm/internal/compress channel/kafka", "the stored format of payloads is decided in one place, and so is that of dead letters"},
-	{"github.com/twmb/", "channel/kafka", "what an offset means is decided in one place"},
+	{"github.com/twmb/", "channel/kafka test/support/kafkatest", "what an offset means is decided in one place"},
 	{"go.opentelemetry.io/otel/sdk", "cmd", "what becomes of spans is up to the program"},
 	{"go.opentelemetry.io/otel/exporters", "cmd", "the same"},
 	{"github.com/redis/", "channel/redis", "a store of claims is known by what it promises, not by what is behind it"},
@@ -227,7 +221,8 @@ var pure = []string{
 
 // inMachine reports whether the package is part of the state machine.
 func (p *pkg) inMachine() bool {
-	isContainer := strings.HasPrefix(p.name(), "fsm/internal/") && p.name() != "test/support/planted"
+	usesPools := p.name() == "fsm/internal/compress" || p.name() == "fsm/internal/mac" // See [pure].
+	isContainer := strings.HasPrefix(p.name(), "fsm/internal/") && !usesPools
 	return p.name() == "fsm" || p.name() == "internal/decode" || isContainer
 }
 

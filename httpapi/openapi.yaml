@@ -50,6 +50,94 @@ tags:
   - name: server
     description: The state of the responding node.
 
+# Every error response, by topic. The manual's page of errors is generated from this list.
+x-errors:
+  Any request:
+    - { status: 400, description: "The request breaks a [common rule](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/http-api.md#requests), or a value is out of range." }
+    - { status: 400, kind: unknown_header, details: [header], description: "The request does not accept this `Spooler-` header." }
+    - { status: 401, kind: unauthenticated, description: "The API key is missing or unknown, or there are several `Authorization` headers." }
+    - { status: 402, kind: account_suspended, description: "The spool is suspended." }
+    - { status: 403, kind: account_blocked, description: "The API key is blocked." }
+    - { status: 403, description: "The API key lacks the [scope](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/http-api.md#authentication-and-scopes) or the spool, or a channel called its own cluster." }
+    - { status: 404, description: "The path does not exist." }
+    - { status: 404, kind: spool_not_found, description: "The spool does not exist." }
+    - { status: 405, description: "The path does not support the method. `Allow` lists those that it does." }
+    - { status: 408, description: "The body [arrived too slowly](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/limits.md#concurrency-and-timeouts). Retry." }
+    - { status: 413, kind: payload_too_large, details: [limit], description: "The body, a message or the copies of a publish exceed their [limit](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/limits.md). For copies, `limit` is `copies`." }
+    - { status: 431, description: "The headers exceed 64 KiB. This response is not JSON." }
+    - { status: 500, kind: operation_unconfirmed, description: "The outcome is unknown, for example because the leader changed. Retry if that is [safe](https://github.com/spoolraft/spoolraft/blob/main/docs/concepts/guarantees.md#requests-that-are-safe-to-retry), or else check the state first." }
+    - { status: 503, description: "There is no leader, or the node is overloaded or shutting down. Retry at any node." }
+    - { status: 503, kind: upgrade_pending, description: "The feature is unavailable until the [upgrade](https://github.com/spoolraft/spoolraft/blob/main/docs/operations/upgrades.md) is finished." }
+    - { status: 507, kind: node_full, details: [node, limit, keysOf], description: "A node is [out of `memory` or `disk`](https://github.com/spoolraft/spoolraft/blob/main/docs/operations/capacity.md#when-a-node-is-full). With `keysOf`, only that queue or topic has too many deduplication keys." }
+  Messages:
+    - { status: 400, kind: dedup_disabled, description: "The send has a deduplication key or an `Idempotency-Key`, but `dedupWindowSeconds` is 0." }
+    - { status: 400, kind: invalid_token, description: "The lease or handle is missing or malformed, or belongs to another spool or cluster." }
+    - { status: 409, kind: dedup_in_flight, description: "Another send with the same deduplication key is in progress. Retry shortly." }
+    - { status: 409, kind: call_forgotten, description: "The cluster cannot tell whether an earlier attempt of this [call](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/http-calls.md#rules-for-a-client) was stored. This one was not." }
+    - { status: 409, kind: dedup_claimed, details: [id], description: "The deduplication key of an ack-and-send is already known. Nothing was acked. If `id` is the message you meant to send, ack the lease separately." }
+    - { status: 409, kind: predecessor_failed, description: "An earlier item of the same group in this batch was rejected. Send this item again after that one." }
+    - { status: 409, kind: receive_key_spent, description: "The receive key was already used, and its leases have ended. Receive with a new key." }
+    - { status: 409, kind: not_delayed, description: "The message to run now is leased or has failed." }
+    - { status: 409, kind: not_failed, description: "The message to recover has not failed." }
+    - { status: 410, kind: stale_token, description: "The message was settled, its lease expired, or its state changed. Do not retry with this token." }
+    - { status: 429, kind: rate_limited, description: "The queue or channel has reached its rate limit." }
+    - { status: 507, kind: spool_full, details: [limit, max], description: "The spool has reached its quota of `messages`, `dataBytes` or `dedupKeys`." }
+  Queues, jobs and spools:
+    - { status: 403, kind: retention_limit, details: [maxSeconds], description: "The retention exceeds the spool's limit." }
+    - { status: 403, kind: queue_limit, details: [max], description: "The spool has reached its quota of queues." }
+    - { status: 403, kind: spool_limit, details: [max], description: "The cluster has 1,000 spools." }
+    - { status: 403, kind: job_limit, details: [max], description: "The queue has 1,000 running jobs." }
+    - { status: 404, kind: queue_not_found, details: [queue], description: "The queue does not exist. It may be the target of a move, an ack-and-send or `deadLetterQueue`." }
+    - { status: 404, kind: job_not_found, description: "The job does not exist, or the queue has forgotten it." }
+    - { status: 409, kind: queue_exists, description: "The queue already exists." }
+    - { status: 409, kind: queue_deleting, description: "The queue is draining, so it accepts no messages and cannot be created again yet." }
+    - { status: 409, kind: queue_busy, description: "It is reserved for compatibility with Spooler, and never returned." }
+    - { status: 409, kind: job_exists, description: "A different job of the queue has this id." }
+    - { status: 409, kind: job_running, description: "A purge without a tenant would discard the messages of a running move or recovery." }
+    - { status: 409, kind: spool_exists, description: "The spool already exists." }
+    - { status: 409, kind: spool_not_empty, description: "The spool has queues or topics, or a channel delivers into it. With `mode=force`, it may not be suspended yet." }
+    - { status: 412, kind: queue_replaced, details: [uid], description: "The request's `uid` or `asOf` belongs to a deleted queue. The details have the current uid." }
+  Topics:
+    - { status: 403, kind: topic_limit, details: [max], description: "The cluster has 10,000 topics." }
+    - { status: 403, kind: subscription_limit, details: [max], description: "The topic has 100 subscriptions." }
+    - { status: 404, kind: topic_not_found, details: [topic], description: "The topic does not exist." }
+    - { status: 404, kind: subscription_not_found, description: "The queue is not subscribed." }
+    - { status: 409, kind: topic_exists, description: "The topic exists with other settings." }
+    - { status: 409, kind: no_subscription, description: "The topic has no active subscription, or it has `requireMatch` and none matches." }
+    - { status: 412, kind: topic_replaced, details: [uid], description: "The request's `uid` belongs to a deleted topic." }
+  Schedules:
+    - { status: 403, kind: schedule_limit, details: [max], description: "The cluster has 100,000 schedules, or the spool has reached its `maxSchedules`." }
+    - { status: 404, kind: schedule_not_found, description: "The spool has no such schedule." }
+  Cluster and API keys:
+    - { status: 403, kind: key_limit, details: [max], description: "The cluster stores 1,000 API keys." }
+    - { status: 404, kind: key_not_found, description: "The cluster stores no API key with this id. The key may be in a key file." }
+    - { status: 404, kind: sqs_keys_disabled, description: "The node was started without `--sqs-keys`." }
+    - { status: 404, kind: node_not_found, details: [node], description: "The cluster has no such node or instance." }
+    - { status: 409, kind: no_majority_left, details: [node], description: "After the removal, the healthy voters could not form a quorum." }
+    - { status: 409, kind: last_voter, details: [node], description: "The node is the only voter." }
+    - { status: 409, kind: no_successor, details: [node], description: "No other node can take over leadership." }
+    - { status: 409, kind: not_a_voter, details: [node], description: "The chosen leader is not a voter." }
+    - { status: 409, kind: node_unreachable, details: [node], description: "The chosen leader is unreachable." }
+    - { status: 409, kind: node_behind, details: [node], description: "The chosen leader is not up to date." }
+  Channels:
+    - { status: 400, kind: invalid_config, details: [path], description: "The configuration is invalid, or would [stop a working channel](https://github.com/spoolraft/spoolraft/blob/main/docs/guides/channels.md#change-a-channel)." }
+    - { status: 400, kind: invalid_dedup_key, description: "The delivery's deduplication key is invalid." }
+    - { status: 401, kind: invalid_signature, description: "The webhook signature is missing or wrong." }
+    - { status: 403, kind: cross_origin, description: "A browser sent the delivery from another site." }
+    - { status: 403, kind: channel_limit, details: [max], description: "The cluster has 1,000 channels." }
+    - { status: 403, kind: connector_limit, details: [max], description: "The cluster has 1,000 connectors." }
+    - { status: 404, kind: channel_not_found, description: "The channel does not exist." }
+    - { status: 404, kind: connector_not_found, description: "The connector does not exist." }
+    - { status: 409, kind: duplicate, description: "The deduplication key was already processed. Treat it as a success." }
+    - { status: 409, kind: in_flight, description: "Another delivery with the key is in progress, and may still fail. Retry after `Retry-After`." }
+    - { status: 422, kind: key_reused, description: "The channel has `compare_body`, and the key was used with a different body." }
+    - { status: 4xx, kind: final_status, description: "An earlier delivery with the key ended with this [final status](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/channels.md#final-statuses). A new attempt needs a new key." }
+    - { status: 502, kind: step_failed, description: "A step failed after the earlier steps had run. Retry with the same key." }
+    - { status: 503, kind: dedup_unavailable, description: "The deduplication store is failing or being changed, and the channel's policy is `deny`." }
+    - { status: 503, kind: overloaded, description: "The channel has reached its concurrency limit, or the node has no memory for a step's connection." }
+    - { status: 503, kind: channel_quarantined, description: "This node cannot run the channel, whose status gives the reason." }
+    - { status: 504, kind: timeout, description: "The steps took too long, and may have run in part. Retry with the same key." }
+
 paths:
   /v1/spools:
     get:
@@ -82,9 +170,7 @@ paths:
       operationId: createSpool
       tags: [spools]
       summary: Create a spool.
-      description: |
-        Requires the scope `admin`. The body may contain quotas, be `{}` or be absent. An omitted quota is unlimited. An existing spool
-        gets 409 `spool_exists`, even with the same quotas.
+      description: "Requires the scope `admin`. The body is optional."
       parameters:
         - $ref: "#/components/parameters/spoolName"
       requestBody:
@@ -115,7 +201,7 @@ paths:
       operationId: getSpool
       tags: [spools]
       summary: Get a spool and the totals of its queues.
-      description: Requires the scope `read`. Quotas and usage are included only for an administrator's API key, or one that may peek.
+      description: "Requires the scope `read`. Quotas and usage are shown only to administrators and keys that may peek."
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/consistency"
@@ -137,10 +223,7 @@ paths:
       operationId: updateSpool
       tags: [spools]
       summary: Change a spool's quotas, or suspend or resume it.
-      description: |
-        Requires the scope `admin`. The body must have at least one field, and omitted fields are unchanged. Lowering a quota below the
-        current usage rejects new data but deletes nothing. A lower `maxRetentionSeconds` applies immediately, including to stored
-        messages.
+      description: "Requires the scope `admin`. Omitted fields are unchanged. Lowering a size quota below the usage deletes nothing."
       parameters:
         - $ref: "#/components/parameters/spoolName"
       requestBody:
@@ -171,10 +254,9 @@ paths:
       tags: [spools]
       summary: Delete a spool that has no queues or topics.
       description: |
-        Requires the scope `admin`. The spool `default` cannot be deleted. API keys stored in the cluster lose their access to this
-        spool, even if it is created again. A spool that a channel delivers into cannot be deleted.
-
-        With the query parameter `mode` set to `force`, a suspended spool is deleted with its queues and topics, and `default` is emptied.
+        Requires the scope `admin`. No channel may deliver into it. Its schedules are deleted too, and stored API keys lose their access to it.
+        With the query parameter `mode` set to `force`, a suspended spool is deleted with its queues and topics, and `default` is only emptied.
+        Repeat that request after a 500.
       parameters:
         - $ref: "#/components/parameters/spoolName"
       responses:
@@ -844,7 +926,8 @@ paths:
       operationId: getJob
       tags: [queues]
       summary: Get a job's progress.
-      description: Requires the scope `read` or `receive`.
+      description: |
+        Requires the scope `read` or `receive`. Its `status` is `running`, `done`, `stopped`, or `target_gone` if the target queue was deleted.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/queueName"
@@ -1027,6 +1110,7 @@ paths:
         - $ref: "#/components/parameters/queueName"
         - name: waitSeconds
           in: query
+          description: "How long to wait for a message."
           schema: { type: integer, minimum: 0, maximum: 60, default: 20 }
         - $ref: "#/components/parameters/leaseSeconds"
         - $ref: "#/components/parameters/receiveKey"
@@ -1042,7 +1126,7 @@ paths:
             Spooler-Lease-Expires-At: { $ref: "#/components/headers/LeaseExpiresAt" }
             Spooler-Lease-Remaining-Ms: { $ref: "#/components/headers/LeaseRemaining" }
             Spooler-Message-Retries: { $ref: "#/components/headers/Retries" }
-            Spooler-Message-Created-At: { $ref: "#/components/headers/MessageTime" }
+            Spooler-Message-Created-At: { $ref: "#/components/headers/MessageTime", description: "When the message entered this queue." }
             Traceparent: { $ref: "#/components/headers/Traceparent" }
             Spooler-Attributes: { $ref: "#/components/headers/Attributes" }
             Spooler-Attributes-Omitted: { $ref: "#/components/headers/AttributesOmitted" }
@@ -1107,8 +1191,8 @@ paths:
       tags: [messages]
       summary: Return a message for a retry.
       description: |
-        Requires the scope `receive`. The request has no body. A nack counts a retry, and the message waits for the queue's
-        `retryBackoff`. If its retries already equal `maxRetries`, the message fails instead.
+        Requires the scope `receive`. The request has no body. It fails instead if its retries already equal `maxRetries`. The header
+        `Spooler-Delay-Seconds` overrides the queue's backoff, even if it is 0.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/leaseToken"
@@ -1136,7 +1220,9 @@ paths:
       operationId: release
       tags: [messages]
       summary: "Return a message without counting a retry."
-      description: "Requires the scope `receive`. The request has no body. With `Prefer: keep-place` and no delay, the message keeps its place in a queue without tenants."
+      description: |
+        Requires the scope `receive`. The request has no body. With `Prefer: keep-place` and no delay, it keeps its place in a queue without
+        tenants.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/leaseToken"
@@ -1163,7 +1249,7 @@ paths:
       operationId: postpone
       tags: [messages]
       summary: Return a refused message without counting a retry.
-      description: Requires the scope `receive`. The request has no body. Unlike a release, it stores a reason, and its delay does not restart retention. When retention ends, the message moves to the dead-letter queue, if there is one.
+      description: "Requires the scope `receive`. The request has no body. Unlike a release, it stores a reason, and its delay does not restart retention."
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/leaseToken"
@@ -1191,7 +1277,7 @@ paths:
       operationId: takeBack
       tags: [messages]
       summary: End another consumer's lease.
-      description: Requires the scope `receive`. The request has no body.
+      description: "Requires the scope `receive`. The request has no body. A message that is not leased gets 410."
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/handleToken"
@@ -1217,9 +1303,7 @@ paths:
       operationId: fail
       tags: [messages]
       summary: Mark a message as failed.
-      description: |
-        Requires the scope `receive`. The request has no body. The message stays failed until it is recovered, discarded, dead-lettered
-        or expired.
+      description: "Requires the scope `receive`. The request has no body."
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/leaseToken"
@@ -1246,9 +1330,7 @@ paths:
       operationId: discard
       tags: [messages]
       summary: Remove a message without processing it.
-      description: |
-        Requires the scope `receive`. The request has no body. Give either a lease or a handle. A handle can cancel a message that was
-        never delivered, but cannot be combined with `repeatable`.
+      description: "Requires the scope `receive`. The request has no body. Give either a lease or a handle. A handle cannot be combined with `repeatable`."
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - name: Spooler-Lease
@@ -1280,8 +1362,8 @@ paths:
       tags: [messages]
       summary: Renew a lease.
       description: |
-        Requires the scope `receive`. The request has no body. The lease restarts with `leaseSeconds` or the queue's current lease
-        timeout. Its token does not change.
+        Requires the scope `receive`. The request has no body. It restarts with `leaseSeconds` or the queue's current timeout, and keeps its
+        token.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/leaseToken"
@@ -1336,7 +1418,7 @@ paths:
       operationId: runNow
       tags: [messages]
       summary: End a message's delay or backoff, and keep its retry count.
-      description: Requires the scope `receive`. The request has no body, and is safe to repeat. A visible message stays as it is.
+      description: "Requires the scope `receive`. The request has no body. It is safe to repeat."
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/handleToken"
@@ -1585,6 +1667,7 @@ paths:
           schema: { type: integer, minimum: 1, maximum: 1000 }
         - name: waitSeconds
           in: query
+          description: "How long to wait for a message."
           schema: { type: integer, minimum: 0, maximum: 60, default: 20 }
         - $ref: "#/components/parameters/leaseSeconds"
         - $ref: "#/components/parameters/receiveKey"
@@ -1673,7 +1756,7 @@ paths:
       operationId: listTopics
       tags: [topics]
       summary: List the topics of a spool by name, without their subscriptions.
-      description: Requires the scope `read`.
+      description: "Requires the scope `read`. With `queue`, it lists the topics that copy to that queue, with those subscriptions."
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/match"
@@ -1708,9 +1791,7 @@ paths:
       operationId: createTopic
       tags: [topics]
       summary: Create a topic.
-      description: |
-        Requires the scope `admin`. The body may contain settings, be `{}` or be absent. A topic that exists with other settings gets
-        409 `topic_exists`. A topic and a queue may have the same name.
+      description: "Requires the scope `admin`. The body is optional. An existing topic with other settings gets 409 `topic_exists`."
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/topicName"
@@ -1775,8 +1856,8 @@ paths:
       tags: [topics]
       summary: Change a topic's settings.
       description: |
-        Requires the scope `admin`. The body must have at least one setting, and omitted settings are unchanged. Changing
-        `dedupWindowSeconds` forgets all of the topic's deduplication keys.
+        Requires the scope `admin`. Omitted settings are unchanged. Changing `dedupWindowSeconds` forgets all of the topic's deduplication
+        keys.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/topicName"
@@ -1809,7 +1890,7 @@ paths:
       operationId: deleteTopic
       tags: [topics]
       summary: Delete a topic with its subscriptions and deduplication keys.
-      description: Requires the scope `admin`. Copies that were already published stay in their queues.
+      description: "Requires the scope `admin`. Its copies stay in their queues. A retry to a recreated topic is published again."
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/topicName"
@@ -1899,8 +1980,8 @@ paths:
       tags: [topics]
       summary: Subscribe a queue to a topic, or replace its subscription.
       description: |
-        Requires the scope `admin`. The queue of a new subscription must be active. Omitted fields get their defaults. The change applies to
-        every publish that starts after the response. With the header `Prefer: keep-filter`, a request that would remove a filter gets 400.
+        Requires the scope `admin`. Omitted fields get their defaults. With the header `Prefer: keep-filter`, a request that would remove a
+        filter gets 400. The queue of a new subscription must be active.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/topicName"
@@ -2319,10 +2400,7 @@ paths:
       operationId: removeNode
       tags: [cluster]
       summary: Permanently remove a node from the cluster.
-      description: |
-        Requires the scope `admin`. A leader transfers leadership first. The response is sent once a quorum has committed the removal.
-        The node then exits, and can rejoin as a new node with an empty data directory. Removal is rejected if the remaining healthy
-        voters could not form a quorum.
+      description: "Requires the scope `admin`. The node then exits. Pass `instance`, so that a retry cannot remove a later node of the same name."
       parameters:
         - name: node
           in: path
@@ -2350,7 +2428,7 @@ paths:
       operationId: transferLead
       tags: [cluster]
       summary: Transfer leadership to another node.
-      description: Requires the scope `admin`. The request has no body. The response is sent once the other node is the leader.
+      description: "Requires the scope `admin`. The request has no body. That is the one in `to`, or any up-to-date voter."
       parameters:
         - name: to
           in: query
@@ -2378,8 +2456,9 @@ paths:
       tags: [cluster]
       summary: Make a held upgrade permanent.
       description: |
-        Requires the scope `admin`. The request has no body, and is safe to repeat. Afterwards, no release with an earlier log version starts on
-        the cluster's data. If a member is down or runs such a release, the response is `503 upgrade_pending`, which names it.
+        Requires the scope `admin`. The request has no body. You cannot [roll
+        back](https://github.com/spoolraft/spoolraft/blob/main/docs/operations/upgrades.md#roll-back) afterwards. It is safe to repeat. `503
+        upgrade_pending` names a member that is down or old.
       responses:
         "200":
           description: The cluster has adopted this node's log version, now or earlier.
@@ -2401,9 +2480,9 @@ paths:
       tags: [cluster]
       summary: Back up the running cluster.
       description: |
-        Requires the scope `backup` or `admin`. The body is a consistent snapshot of all spools, queues, messages, deduplication keys and channels,
-        in the format of snapshot/FORMAT.md. It includes every write that was acknowledged before the request. It is streamed without a
-        length, and is complete only if it has its end block. `spoolraft restore` bootstraps a cluster from it.
+        Requires the scope `backup` or `admin`. The
+        [backup](https://github.com/spoolraft/spoolraft/blob/main/docs/operations/backup-and-restore.md) has every write that was acknowledged
+        before the request. It is streamed without a length, so verify the file.
       responses:
         "200":
           description: The backup.
@@ -2428,9 +2507,7 @@ paths:
       operationId: confirmBackup
       tags: [cluster]
       summary: Report that a backup is stored.
-      description: |
-        Requires the scope `backup` or `admin`. The request has no body. The node reports its time in the metric
-        spoolraft_backup_confirmed_timestamp_seconds, from which an alert tells that backups have stopped. The cluster's status shows its age.
+      description: "Requires the scope `backup` or `admin`. The request has no body. An alert fires when these reports stop."
       responses:
         "204":
           description: The time was recorded.
@@ -2471,7 +2548,7 @@ paths:
       operationId: putChannel
       tags: [channels]
       summary: Create a channel or replace its configuration.
-      description: Requires the scope `admin`. Every node loads the channel automatically.
+      description: "Requires the scope `admin`."
       parameters:
         - $ref: "#/components/parameters/channelName"
       requestBody:
@@ -2595,9 +2672,7 @@ paths:
       operationId: replayChannel
       tags: [channels]
       summary: Replay the dead-lettered records of a channel's Kafka topics.
-      description: |
-        Requires the scope `admin`. The request runs for up to 30 seconds and tries each record once. A record that fails is
-        dead-lettered again, and a processed record is not replayed again. Repeat the request while records remain.
+      description: "Requires the scope `admin`. It runs for up to 30 seconds and tries each record once, so repeat it while records remain."
       parameters:
         - $ref: "#/components/parameters/channelName"
       responses:
@@ -2799,7 +2874,7 @@ paths:
       operationId: getSqsCredentials
       tags: [keys]
       summary: Get the AWS credentials of the request's API key, for the SQS API.
-      description: Accepts any valid API key. The credentials have its scopes and spools, and are revoked with it.
+      description: "Accepts any valid API key."
       responses:
         "200":
           description: The credentials.
@@ -2820,7 +2895,7 @@ paths:
       operationId: listKeys
       tags: [keys]
       summary: List the API keys that are stored in the cluster.
-      description: Requires the scope `admin` and access to all spools. API keys in files are not listed.
+      description: "Requires the scope `admin` and access to all spools. The scopes peek and schedule appear in `extraScopes`."
       responses:
         "200":
           description: All API keys, sorted by id.
@@ -2844,8 +2919,8 @@ paths:
       tags: [keys]
       summary: Create an API key or change its permissions.
       description: |
-        Requires the scope `admin` and access to all spools. The client generates a random key and sends only its digest, so the
-        request is safe to retry. With `If-Match: *`, a missing or revoked key gets 404 instead of being created.
+        Requires the scope `admin` and access to all spools. The id is the SHA-256 digest of a random key that the client generates, so the
+        request is safe to retry. With `If-Match: *`, a missing or revoked key gets 404.
       parameters:
         - name: key
           in: path
@@ -3076,7 +3151,7 @@ components:
     handle:
       name: handle
       in: query
-      description: Also return a handle.
+      description: "With `true`, the response has a [handle](https://github.com/spoolraft/spoolraft/blob/main/docs/concepts/message-lifecycle.md#handles)."
       schema: { type: boolean, default: false }
     delay:
       name: Spooler-Delay-Seconds
@@ -3086,27 +3161,32 @@ components:
     dedupString:
       name: Spooler-Dedup-String
       in: header
-      description: The case-sensitive deduplication key. It cannot be combined with `Spooler-Dedup-Hash`.
+      description: |
+        The case-sensitive [deduplication key](https://github.com/spoolraft/spoolraft/blob/main/docs/guides/idempotent-sends.md). Surrounding
+        spaces are ignored.
       schema: { type: string, minLength: 1, maxLength: 256, pattern: "^[ -~]+$" }
       example: order-4711
     dedupHash:
       name: Spooler-Dedup-Hash
       in: header
-      description: "The fingerprint of a deduplication key: the first 16 bytes of its SHA-256 digest, in case-insensitive hexadecimal."
+      description: "Instead of the key, the first 16 bytes of its SHA-256 digest, in hexadecimal."
       schema: { type: string, pattern: "^[0-9A-Fa-f]{32}$" }
     attributes:
       name: Spooler-Attributes
       in: header
-      description: A JSON object of up to 32 strings, with non-ASCII characters escaped. A send accepts 2,048 bytes, and a batch more. An ack-and-send accepts 32,768 bytes.
+      description: "A JSON object of up to 32 strings, with non-ASCII characters escaped. A send accepts 2 KiB, an ack-and-send 32 KiB, and a batch more."
       schema: { type: string, minLength: 2, maxLength: 32768 }
       example: '{"tenant":"acme"}'
     group:
       name: Spooler-Group
       in: header
+      description: |
+        The [ordered group](https://github.com/spoolraft/spoolraft/blob/main/docs/guides/ordered-groups.md), in printable ASCII without spaces.
       schema: { $ref: "#/components/schemas/Group" }
     tenant:
       name: Spooler-Tenant
       in: header
+      description: "The [tenant](https://github.com/spoolraft/spoolraft/blob/main/docs/guides/tenants.md), with the syntax of a group."
       schema: { $ref: "#/components/schemas/TenantName" }
     reason:
       name: Spooler-Reason
@@ -3126,16 +3206,15 @@ components:
     prefer:
       name: Prefer
       in: header
-      description: With `wait-for-rate-limit`, a long poll waits for the queue's rate limit. It gets 429 only if its wait ends first.
+      description: "With `wait-for-rate-limit`, a long poll waits for the queue's rate limit instead of getting 429 at once."
       schema: { type: string }
       example: wait-for-rate-limit
     receiveKey:
       name: receiveKey
       in: query
       description: |
-        A random key that makes the receive safe to retry. It is scoped to the queue and the API key. Once it has been granted messages,
-        a repeat returns the leases that are still valid, or 409 `receive_key_spent` if there are none. It is remembered for 120 seconds
-        or until its last lease ends, whichever is later.
+        A random key that makes the receive [safe to
+        retry](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/http-messages.md#retry-a-receive).
       schema: { type: string, minLength: 1, maxLength: 256, pattern: "^[ -~]+$" }
     perGroup:
       name: perGroup
@@ -3217,13 +3296,13 @@ components:
       description: A timestamp of the message. Absent if it does not apply.
       schema: { $ref: "#/components/schemas/Time" }
     Traceparent:
-      description: The W3C trace context that the message was sent with, if any.
+      description: "The value that the message was sent with, if any."
       schema: { type: string }
     LeaseRemaining:
-      description: The milliseconds until the lease expires, which do not depend on the client's clock. Absent if it never expires.
+      description: "The time that the lease has left. Schedule renewals by it, because clocks differ."
       schema: { type: integer, format: int64, minimum: 0 }
     Retries:
-      description: How many times the message was retried after a nack or an expired lease.
+      description: "The number of retries so far."
       required: true
       schema: { type: integer, format: int64, minimum: 0 }
     State:
@@ -3231,28 +3310,28 @@ components:
       required: true
       schema: { $ref: "#/components/schemas/MessageState" }
     Attributes:
-      description: The message's attributes, as a JSON object with non-ASCII characters escaped.
+      description: "The value that the message was sent with, if any."
       schema: { type: string, maxLength: 2048 }
     SqsOmitted:
-      description: "`true` if SQS consumers see more of a message than this response has, such as an SNS notification or the types of attributes."
+      description: "`true` if SQS consumers see more, such as an SNS notification or the types of attributes."
       schema: { type: string }
     AttributesOmitted:
       description: "`true` if the attributes are too large for a header. A batch receive returns them."
       schema: { type: string }
     Group:
-      description: The message's ordered group, if any.
+      description: "The value that the message was sent with, if any."
       schema: { $ref: "#/components/schemas/Group" }
     Tenant:
-      description: The message's tenant, if any.
+      description: "The value that the message was sent with, if any."
       schema: { $ref: "#/components/schemas/TenantName" }
     Priority:
-      description: The message's priority, unless it is 0.
+      description: "The value that the message was sent with, if any."
       schema: { $ref: "#/components/schemas/Priority" }
     Topic:
-      description: The topic that the message was published to, if any.
+      description: "The origin of a published copy."
       schema: { $ref: "#/components/schemas/TopicName" }
     PublishId:
-      description: The id that all copies of one publish share. Absent if the message was not published.
+      description: "The origin of a published copy."
       schema: { $ref: "#/components/schemas/MessageId" }
     Copies:
       description: For a publish, the number of queues that received a copy. It may be 0.
@@ -3261,22 +3340,22 @@ components:
       description: The latest failure reason, as percent-encoded UTF-8.
       schema: { type: string }
     StableId:
-      description: The id that the message keeps for life. Absent until every node supports it.
+      description: "The [id that survives moves](https://github.com/spoolraft/spoolraft/blob/main/docs/concepts/message-lifecycle.md#identity)."
       schema: { $ref: "#/components/schemas/StableId" }
     FirstId:
-      description: For a message that has moved, the id that its send returned.
+      description: "The original value, if the message has moved."
       schema: { $ref: "#/components/schemas/MessageId" }
     FirstCreatedAt:
-      description: For a message that has moved, the time of its send.
+      description: "The original value, if the message has moved."
       schema: { $ref: "#/components/schemas/Time" }
     Warning:
       description: Why a stored message may not behave as its sender expects, such as a message without a group in a coalescing queue.
       schema: { type: string }
     MovedFrom:
-      description: Where the message failed before it was dead-lettered or moved, as the JSON of an `Origin`.
+      description: "Where the message failed before it moved here, as the JSON of a listed message's `movedFrom`."
       schema: { type: string }
     RetryBackoff:
-      description: "`true` if the queue has a `retryBackoff`, so a nack needs no delay of its own. Absent otherwise."
+      description: "`true` if the queue has a `retryBackoff`, so a nack needs no delay of its own."
       schema: { type: string }
     AppliedIndex:
       description: |
@@ -3445,12 +3524,12 @@ components:
       additionalProperties: false
       properties:
         dedupWindowSeconds: { type: integer, minimum: 0, maximum: 604800, description: "How long deduplication keys are remembered. The default is 300, and 0 rejects publishes with a key." }
-        requireMatch: { type: boolean, description: "If true, a publish that would store no copy gets 409 `no_subscription`, as one to a topic without an active subscription always does." }
+        requireMatch: { type: boolean, description: "If true, a publish that would store no copy gets 409 `no_subscription`. One to a topic without an active subscription gets that anyway, unless the topic belongs to SNS." }
         subscriptions:
           type: object
           propertyNames: { pattern: "^[A-Za-z0-9_:-]{1,128}$" }
           additionalProperties: { $ref: "#/components/schemas/SubscriptionPut" }
-          description: Only for a creation. The topic appears with these subscriptions, by queue. The queues must exist. A topic that exists keeps its own.
+          description: "For a new topic, an object that maps existing queues to their subscriptions. An existing topic keeps its own."
     TopicSettings:
       type: object
       additionalProperties: true
@@ -3494,11 +3573,11 @@ components:
       type: object
       additionalProperties: false
       properties:
-        filter: { type: [object, "null"], additionalProperties: {}, description: "A filter in the syntax of Amazon SNS filter policies. Without one, the queue gets every message." }
-        filterOn: { type: string, enum: [attributes, payload], description: "What the filter examines. The default is `attributes`." }
-        snsEnvelope: { type: boolean, description: "If true, SQS consumers get the SNS notification format. Native consumers are unaffected." }
+        filter: { type: [object, "null"], additionalProperties: {}, description: "A [filter](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/http-topics.md#filters) in the syntax of Amazon SNS. Without one, the queue gets every message." }
+        filterOn: { type: string, enum: [attributes, payload], description: "What the filter examines, by default the attributes." }
+        snsEnvelope: { type: boolean, description: "If true, SQS consumers get SNS notifications." }
         deadLetterQueue: { type: [string, "null"], pattern: "^[A-Za-z0-9_:-]{1,128}$", description: Another queue that gets the copies while the subscribed one is missing or draining. }
-        unordered: { type: boolean, description: "If true, the copies belong to no group." }
+        unordered: { type: boolean, description: "If true, the copies belong to no group, so they are delivered in parallel." }
     Subscription:
       type: object
       additionalProperties: true
@@ -3555,13 +3634,13 @@ components:
       type: object
       additionalProperties: false
       properties:
-        suspended: { type: boolean, description: "If true, every request for the spool's queues and messages gets 402. Its data is kept." }
-        maxMessages: { type: integer, format: int64, minimum: 0, maximum: 1000000000000000, description: 0 means unlimited. }
+        suspended: { type: boolean, description: "If true, every request for the spool's queues and messages gets 402. Leases and retention keep running." }
+        maxMessages: { type: integer, format: int64, minimum: 0, maximum: 1000000000000000, description: "A quota on their number. 0, the default, means unlimited." }
         maxDataBytes: { type: integer, format: int64, minimum: 0, maximum: 1000000000000000, description: "The quota for payloads, attributes, and group and tenant names. 0 means unlimited." }
-        maxDedupKeys: { type: integer, format: int64, minimum: 0, maximum: 1000000000000000, description: 0 means unlimited. }
-        maxQueues: { type: integer, format: int64, minimum: 0, maximum: 1000000000000000, description: 0 means unlimited. }
-        maxSchedules: { type: integer, format: int64, minimum: 0, maximum: 1000000000000000, description: 0 means unlimited. }
-        maxRetentionSeconds: { type: integer, minimum: 0, maximum: 31536000, description: 0 means unlimited. }
+        maxDedupKeys: { type: integer, format: int64, minimum: 0, maximum: 1000000000000000, description: "A quota on their number. 0, the default, means unlimited." }
+        maxQueues: { type: integer, format: int64, minimum: 0, maximum: 1000000000000000, description: "A quota on their number. 0, the default, means unlimited." }
+        maxSchedules: { type: integer, format: int64, minimum: 0, maximum: 1000000000000000, description: "A quota on their number. 0, the default, means unlimited." }
+        maxRetentionSeconds: { type: integer, minimum: 0, maximum: 31536000, description: "The longest retention, also for queues that have none. **Setting or lowering it also expires stored messages.** 0 means unlimited." }
     Spool:
       type: object
       additionalProperties: true
@@ -3618,42 +3697,43 @@ components:
         items: { type: array, maxItems: 1000, items: { $ref: "#/components/schemas/Queue" } }
         next: { $ref: "#/components/schemas/Name" }
     Stats:
+      description: A field that is not required is absent if it is zero or unknown.
       type: object
       additionalProperties: true
       required: [total, dataBytes, delayed, visible, pending, failed, unavailable, addedTotal, ackedTotal, nackedTotal, releasedTotal, failedTotal, discardedTotal, expiredTotal]
       properties:
-        total: { $ref: "#/components/schemas/Count" }
-        dataBytes: { $ref: "#/components/schemas/Count" }
-        delayed: { $ref: "#/components/schemas/Count" }
-        visible: { $ref: "#/components/schemas/Count" }
-        pending: { $ref: "#/components/schemas/Count" }
-        failed: { $ref: "#/components/schemas/Count" }
-        unavailable: { $ref: "#/components/schemas/Count" }
-        addedTotal: { $ref: "#/components/schemas/Count" }
-        ackedTotal: { $ref: "#/components/schemas/Count" }
-        nackedTotal: { $ref: "#/components/schemas/Count" }
-        releasedTotal: { $ref: "#/components/schemas/Count" }
-        failedTotal: { $ref: "#/components/schemas/Count" }
-        discardedTotal: { $ref: "#/components/schemas/Count" }
-        expiredTotal: { $ref: "#/components/schemas/Count" }
-        oldestCreatedAt: { $ref: "#/components/schemas/Time" }
-        sampledAt: { $ref: "#/components/schemas/Time" }
-        startedAt: { $ref: "#/components/schemas/Time" }
+        total: { $ref: "#/components/schemas/Count", description: "An exact count of messages, in all or by [state](https://github.com/spoolraft/spoolraft/blob/main/docs/concepts/message-lifecycle.md#states)." }
+        dataBytes: { $ref: "#/components/schemas/Count", description: "The size of payloads, attributes, and group and tenant names." }
+        delayed: { $ref: "#/components/schemas/Count", description: "An exact count of messages, in all or by [state](https://github.com/spoolraft/spoolraft/blob/main/docs/concepts/message-lifecycle.md#states)." }
+        visible: { $ref: "#/components/schemas/Count", description: "An exact count of messages, in all or by [state](https://github.com/spoolraft/spoolraft/blob/main/docs/concepts/message-lifecycle.md#states)." }
+        pending: { $ref: "#/components/schemas/Count", description: "An exact count of messages, in all or by [state](https://github.com/spoolraft/spoolraft/blob/main/docs/concepts/message-lifecycle.md#states)." }
+        failed: { $ref: "#/components/schemas/Count", description: "An exact count of messages, in all or by [state](https://github.com/spoolraft/spoolraft/blob/main/docs/concepts/message-lifecycle.md#states)." }
+        unavailable: { $ref: "#/components/schemas/Count", description: "Always 0." }
+        addedTotal: { $ref: "#/components/schemas/Count", description: "A counter since `startedAt`. Duplicates are not counted." }
+        ackedTotal: { $ref: "#/components/schemas/Count", description: "A counter since `startedAt`. Duplicates are not counted." }
+        nackedTotal: { $ref: "#/components/schemas/Count", description: "A counter since `startedAt`. Duplicates are not counted." }
+        releasedTotal: { $ref: "#/components/schemas/Count", description: "A counter since `startedAt`. Duplicates are not counted." }
+        failedTotal: { $ref: "#/components/schemas/Count", description: "A counter since `startedAt`. Duplicates are not counted." }
+        discardedTotal: { $ref: "#/components/schemas/Count", description: "A counter since `startedAt`. Duplicates are not counted." }
+        expiredTotal: { $ref: "#/components/schemas/Count", description: "A counter since `startedAt`. Duplicates are not counted." }
+        oldestCreatedAt: { $ref: "#/components/schemas/Time", description: "The creation time of the oldest message." }
+        sampledAt: { $ref: "#/components/schemas/Time", description: "The time of these statistics." }
+        startedAt: { $ref: "#/components/schemas/Time", description: "The queue's creation time." }
         asOf: { $ref: "#/components/schemas/AsOf" }
-        deadLetteredTotal: { type: integer, format: int64, minimum: 0, description: "Messages moved to the dead-letter queue. They also count as discarded. Absent if 0." }
-        replacedTotal: { type: integer, format: int64, minimum: 0, description: "Messages that coalescing removed. They also count as discarded. Absent if 0." }
-        postponedSeconds: { type: integer, format: int64, minimum: 0, description: "By how much new sends have postponed a debounced group that does not get to run. Absent if none is known." }
-        ungroupedTotal: { type: integer, format: int64, minimum: 0, description: "Messages that reached a coalescing queue without a group. Absent if 0." }
-        groups: { type: integer, format: int64, minimum: 0, description: "Ordered groups that have messages. Absent if 0." }
-        readyGroups: { type: integer, format: int64, minimum: 0, description: "Groups whose first message is deliverable. Absent if 0." }
-        failedGroups: { type: integer, format: int64, minimum: 0, description: "Groups that are blocked by a failed message. Absent if 0." }
-        waitingReceives: { type: integer, format: int64, minimum: 0, description: "Long polls that are waiting at all nodes. Absent if 0, and in a stale read at a follower." }
+        deadLetteredTotal: { type: integer, format: int64, minimum: 0, description: "Messages moved to the dead-letter queue. They also count as discarded." }
+        replacedTotal: { type: integer, format: int64, minimum: 0, description: "Messages that coalescing removed. They also count as discarded." }
+        postponedSeconds: { type: integer, format: int64, minimum: 0, description: "By how much new sends have delayed a [debounced group](https://github.com/spoolraft/spoolraft/blob/main/docs/guides/unique-jobs.md#debounce) that does not get to run." }
+        ungroupedTotal: { type: integer, format: int64, minimum: 0, description: "Messages that reached a coalescing queue without a group." }
+        groups: { type: integer, format: int64, minimum: 0, description: "Ordered groups that have messages." }
+        readyGroups: { type: integer, format: int64, minimum: 0, description: "Groups whose first message is deliverable." }
+        failedGroups: { type: integer, format: int64, minimum: 0, description: "Groups that a failed message blocks." }
+        waitingReceives: { type: integer, format: int64, minimum: 0, description: "Long polls at all nodes. A stale read at a follower omits it." }
         lastReceiveAt: { type: string, format: date-time, description: "The time of the last delivery." }
         oldestActiveAt: { type: string, format: date-time, description: "The earliest time at which a message that is now visible or leased became visible." }
         deliverableSince: { type: string, format: date-time, description: "When the longest-waiting deliverable message became ready." }
-        failedExpiresAt: { type: string, format: date-time, description: "When the first failed message expires." }
-        tenants: { type: integer, format: int64, minimum: 0, description: "Named tenants that have messages. Absent if 0." }
-        unackedSeconds: { type: integer, format: int64, minimum: 0, description: "How long the queue has kept delivering without an ack. For a spool, the maximum over its queues. Absent if 0." }
+        failedExpiresAt: { type: string, format: date-time, description: "When retention deletes the first failed message." }
+        tenants: { type: integer, format: int64, minimum: 0, description: "Named tenants that have messages." }
+        unackedSeconds: { type: integer, format: int64, minimum: 0, description: "How long the queue has kept delivering without an ack or a consumer's discard." }
         quietSince: { type: string, format: date-time, description: "Since when a tenant below its limit has waited for its turn. If it is long ago, the queue lacks consumers." }
     AsOf:
       type: string
@@ -3737,25 +3817,25 @@ components:
       additionalProperties: true
       required: [id, state, retries, createdAt]
       properties:
-        id: { $ref: "#/components/schemas/MessageId" }
-        state: { $ref: "#/components/schemas/MessageState" }
-        retries: { $ref: "#/components/schemas/Count" }
-        createdAt: { $ref: "#/components/schemas/Time" }
-        visibleAt: { $ref: "#/components/schemas/Time" }
-        leaseExpiresAt: { $ref: "#/components/schemas/Time" }
-        expiresAt: { $ref: "#/components/schemas/Time" }
-        failedAt: { $ref: "#/components/schemas/Time" }
-        failedBy: { type: string, description: "How the message failed: by a `fail` request, by a `nack` with no retries left, by an expired `lease` with no retries left, or by `expiry` at the end of its retention." }
-        movedFrom: { $ref: "#/components/schemas/Origin" }
-        stableId: { $ref: "#/components/schemas/StableId" }
-        firstId: { $ref: "#/components/schemas/MessageId" }
-        firstCreatedAt: { $ref: "#/components/schemas/Time" }
-        handle: { $ref: "#/components/schemas/Token" }
+        id: { $ref: "#/components/schemas/MessageId", description: "The message's id, state, retry count and creation time." }
+        state: { $ref: "#/components/schemas/MessageState", description: "The message's id, state, retry count and creation time." }
+        retries: { $ref: "#/components/schemas/Count", description: "The message's id, state, retry count and creation time." }
+        createdAt: { $ref: "#/components/schemas/Time", description: "The message's id, state, retry count and creation time." }
+        visibleAt: { $ref: "#/components/schemas/Time", description: "When the delay, the lease or the retention ends." }
+        leaseExpiresAt: { $ref: "#/components/schemas/Time", description: "When the delay, the lease or the retention ends." }
+        expiresAt: { $ref: "#/components/schemas/Time", description: "When the delay, the lease or the retention ends." }
+        failedAt: { $ref: "#/components/schemas/Time", description: "When the message failed." }
+        failedBy: { type: string, description: "How it failed: by `fail`, by a `nack` or an expired `lease` with no retries left, or by `expiry` of its retention." }
+        movedFrom: { $ref: "#/components/schemas/Origin", description: "For a failed message that was moved here, its former `queue`, `id`, `createdAt`, `retries`, `failedAt`, `failedBy` and `reason`." }
+        stableId: { $ref: "#/components/schemas/StableId", description: "The [identity](https://github.com/spoolraft/spoolraft/blob/main/docs/concepts/message-lifecycle.md#identity) that survives a move." }
+        firstId: { $ref: "#/components/schemas/MessageId", description: "The [identity](https://github.com/spoolraft/spoolraft/blob/main/docs/concepts/message-lifecycle.md#identity) that survives a move." }
+        firstCreatedAt: { $ref: "#/components/schemas/Time", description: "The [identity](https://github.com/spoolraft/spoolraft/blob/main/docs/concepts/message-lifecycle.md#identity) that survives a move." }
+        handle: { $ref: "#/components/schemas/Token", description: "Present with `handle=true`." }
         reason: { $ref: "#/components/schemas/Reason" }
-        topic: { $ref: "#/components/schemas/TopicName" }
-        publishId: { $ref: "#/components/schemas/MessageId" }
-        tenant: { $ref: "#/components/schemas/TenantName" }
-        priority: { $ref: "#/components/schemas/Priority" }
+        topic: { $ref: "#/components/schemas/TopicName", description: "The origin of a published copy." }
+        publishId: { $ref: "#/components/schemas/MessageId", description: "The origin of a published copy." }
+        tenant: { $ref: "#/components/schemas/TenantName", description: "The value that the message was sent with, if any." }
+        priority: { $ref: "#/components/schemas/Priority", description: "The value that the message was sent with, if any." }
     Origin:
       description: Where and how a message failed before it was dead-lettered or moved.
       type: object
@@ -3825,7 +3905,7 @@ components:
       required: [items]
       properties:
         publishes:
-          description: The publishes that have the key or the id. Their stored copies are among the items. Absent if there are none.
+          description: "The `topic`, `id` and `createdAt` of each publish that has the key or the id."
           type: array
           items:
             type: object
@@ -3836,12 +3916,12 @@ components:
               id: { $ref: "#/components/schemas/MessageId" }
               createdAt: { $ref: "#/components/schemas/Time" }
               dedupUntil: { $ref: "#/components/schemas/Time" }
-        items: { type: array, items: { $ref: "#/components/schemas/FoundMessage" } }
+        items: { type: array, items: { $ref: "#/components/schemas/FoundMessage" }, description: "The message in each of up to 100 places, or the stored copies of a publish." }
         lostCopies:
-          description: The copies of the publishes that were discarded, expired or replaced. Absent if none is known.
+          description: "The copies that were discarded, expired or replaced."
           type: array
           items: { $ref: "#/components/schemas/FoundMessage" }
-        otherCopiesAcked: { type: boolean, description: "True if every copy of the publishes that is in neither list was acked. Absent if the server cannot tell." }
+        otherCopiesAcked: { type: boolean, description: "`true` if every copy in neither list was acked, or there were none. Absent if the server cannot tell." }
     Losses:
       description: Each item is a phrase for people, which may change between releases.
       type: object
@@ -3878,20 +3958,20 @@ components:
       additionalProperties: false
       required: [action]
       properties:
-        action: { type: string, enum: [discard, recover, move] }
-        state: { type: string, enum: [delayed, visible, failed], description: "Selects messages in this state. The default is `failed` for a recovery, and all messages otherwise." }
+        action: { type: string, enum: [discard, recover, move], description: "What to do." }
+        state: { type: string, enum: [delayed, visible, failed], description: "The messages to select: by default `failed` for a recovery, and all otherwise." }
         to: { allOf: [{ $ref: "#/components/schemas/Name" }], description: The target queue of a move. }
-        asOf: { $ref: "#/components/schemas/AsOf" }
+        asOf: { $ref: "#/components/schemas/AsOf", description: "The `asOf` of the queue's statistics. Messages that arrived or entered the state later are left alone. The default is now." }
         toOrigin: { type: boolean, description: "For a move, instead of `to`, redrives each message to the queue in its `movedFrom`." }
         perSecond: { type: integer, minimum: 1, maximum: 1000000, description: "For a move, the maximum rate." }
-        restartRetention: { type: boolean, description: "It has no effect, because every recovery of failed messages restarts their retention." }
-        includeLater: { type: boolean, description: "A recovery of delayed messages runs those in a backoff now. With this field, it also runs those that were sent for later." }
-        firstId: { allOf: [{ $ref: "#/components/schemas/MessageId" }], description: "With `lastId`, selects only the messages from this id on." }
-        lastId: { allOf: [{ $ref: "#/components/schemas/MessageId" }], description: "With `firstId`, selects only the messages up to this id." }
-        tenant: { $ref: "#/components/schemas/TenantName" }
-        reason: { allOf: [{ $ref: "#/components/schemas/ReasonFilter" }], description: "Selects the messages with this whole failure reason, or this pattern from `listReasons`." }
-        reasonContains: { allOf: [{ $ref: "#/components/schemas/ReasonFilter" }], description: "Instead of `reason`, selects the messages whose reason contains this text." }
-        expected: { type: integer, format: int64, minimum: 0, maximum: 1000000000000000, description: "How many messages you have counted, for the job's progress. By default, the server counts them." }
+        restartRetention: { type: boolean, description: "It has no effect." }
+        includeLater: { type: boolean, description: "For a recovery of delayed messages, also runs those that were sent or released for later." }
+        firstId: { allOf: [{ $ref: "#/components/schemas/MessageId" }], description: "Together, they select an inclusive range of ids." }
+        lastId: { allOf: [{ $ref: "#/components/schemas/MessageId" }], description: "Together, they select an inclusive range of ids." }
+        tenant: { $ref: "#/components/schemas/TenantName", description: "Selects only this tenant's messages." }
+        reason: { allOf: [{ $ref: "#/components/schemas/ReasonFilter" }], description: "Either one selects by [failure reason](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/http-queues.md#failure-reasons)." }
+        reasonContains: { allOf: [{ $ref: "#/components/schemas/ReasonFilter" }], description: "Either one selects by [failure reason](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/http-queues.md#failure-reasons)." }
+        expected: { type: integer, format: int64, minimum: 0, maximum: 1000000000000000, description: "How many messages you have counted, for the job's progress." }
       allOf:
         - if: { required: [reason] }
           then: { properties: { reasonContains: false } }
@@ -4058,18 +4138,18 @@ components:
       type: object
       additionalProperties: false
       properties:
-        payload: { type: string, description: The payload as text. }
-        payloadBase64: { type: string, contentEncoding: base64, description: The payload as padded base64. }
-        dedupString: { type: string, minLength: 1, maxLength: 256, pattern: "^[ -~]+$" }
-        dedupHash: { type: string, pattern: "^[0-9A-Fa-f]{32}$" }
-        delaySeconds: { type: integer, minimum: 0, maximum: 604800 }
-        traceparent: { type: string, description: "The W3C trace context to store with the message, instead of the request's. A malformed value is ignored." }
-        attributes: { $ref: "#/components/schemas/Attributes" }
-        group: { $ref: "#/components/schemas/Group" }
-        tenant: { $ref: "#/components/schemas/TenantName" }
-        priority: { $ref: "#/components/schemas/Priority" }
-        deliverAt: { type: string, format: date-time, description: "The delivery time, up to ten years ahead. It cannot be combined with a delay." }
-        provenance: { type: string, contentEncoding: base64, description: "The opaque field that `spoolraft export` writes for a message's topic, SNS notification and SQS fields. It requires the scope `admin`." }
+        payload: { type: string, description: "The payload, as Unicode text or as padded base64. Exactly one is required." }
+        payloadBase64: { type: string, contentEncoding: base64, description: "The payload, as Unicode text or as padded base64. Exactly one is required." }
+        dedupString: { type: string, minLength: 1, maxLength: 256, pattern: "^[ -~]+$", description: "The deduplication key, or its digest. A second item with the same key gets 200." }
+        dedupHash: { type: string, pattern: "^[0-9A-Fa-f]{32}$", description: "The deduplication key, or its digest. A second item with the same key gets 200." }
+        delaySeconds: { type: integer, minimum: 0, maximum: 604800, description: "As in a [single send](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/http-messages.md#send)." }
+        traceparent: { type: string, description: "The W3C trace context. The default is the request's." }
+        attributes: { $ref: "#/components/schemas/Attributes", description: "As in a [single send](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/http-messages.md#send)." }
+        group: { $ref: "#/components/schemas/Group", description: "As in a [single send](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/http-messages.md#send)." }
+        tenant: { $ref: "#/components/schemas/TenantName", description: "As in a [single send](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/http-messages.md#send)." }
+        priority: { $ref: "#/components/schemas/Priority", description: "As in a [single send](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/http-messages.md#send)." }
+        deliverAt: { type: string, format: date-time, description: "As in a [single send](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/http-messages.md#send)." }
+        provenance: { type: string, contentEncoding: base64, description: "The opaque [field of an export](https://github.com/spoolraft/spoolraft/blob/main/docs/guides/imports.md#provenance). It requires the scope `admin`." }
     SettleBatch:
       type: object
       additionalProperties: false
@@ -4081,11 +4161,11 @@ components:
       additionalProperties: false
       required: [lease, op]
       properties:
-        lease: { $ref: "#/components/schemas/Token" }
-        op: { type: string, enum: [ack, nack, release, fail, discard, renew] }
-        delaySeconds: { type: integer, minimum: 0, maximum: 604800, description: "For a release or a nack. For a nack it overrides the queue's backoff, even if it is 0." }
-        reason: { type: string, description: "For a nack or a fail, the failure reason. It is truncated to 256 bytes." }
-        leaseSeconds: { type: integer, minimum: 1, maximum: 31536000, description: "For a renewal, the new lease length." }
+        lease: { $ref: "#/components/schemas/Token", description: "The lease token." }
+        op: { type: string, enum: [ack, nack, release, fail, discard, renew], description: "The operation." }
+        delaySeconds: { type: integer, minimum: 0, maximum: 604800, description: "For a release or a nack, the delay, which overrides the queue's backoff." }
+        reason: { type: string, description: "For a nack or a fail, the failure reason, as plain text." }
+        leaseSeconds: { type: integer, minimum: 1, maximum: 31536000, description: "For a renewal, the new length. The outcome has `leaseExpiresAt`." }
     SendAnswers:
       type: object
       additionalProperties: true
@@ -4172,27 +4252,27 @@ components:
       additionalProperties: true
       required: [steps]
       properties:
-        deduplication: { $ref: "#/components/schemas/ChannelDeduplication" }
-        steps: { type: array, minItems: 1, maxItems: 16, items: { $ref: "#/components/schemas/ChannelStep" } }
-        timeout_ms: { type: integer, minimum: 1, maximum: 3600000, default: 30000 }
-        max_concurrency: { type: integer, minimum: 1, maximum: 100000 }
-        max_body_bytes: { type: integer, minimum: 1, maximum: 33554432, default: 1048576 }
-        rate_limit: { $ref: "#/components/schemas/ChannelRateLimit" }
-        signature: { $ref: "#/components/schemas/ChannelSignature" }
-        ingress: { $ref: "#/components/schemas/ChannelIngress" }
-        forward_headers: { type: array, maxItems: 32, items: { type: string, minLength: 1, maxLength: 256 }, description: "The headers that HTTP steps receive, and that queues store as attributes with lower-case names. The default is the provider's headers if the channel has a `signature`, and none otherwise." }
-        empty_response: { type: boolean, description: The 200 for a success or a duplicate is an empty `text/plain`. }
+        deduplication: { $ref: "#/components/schemas/ChannelDeduplication", description: "Where a delivery's [key](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/channels.md#deduplication) is. The default is the [provider's](https://github.com/spoolraft/spoolraft/blob/main/docs/guides/webhooks.md#keys-and-windows), or none." }
+        steps: { type: array, minItems: 1, maxItems: 16, items: { $ref: "#/components/schemas/ChannelStep" }, description: "The [steps](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/channels.md#steps), which run in order." }
+        timeout_ms: { type: integer, minimum: 1, maximum: 3600000, default: 30000, description: "The time limit for all steps together." }
+        max_concurrency: { type: integer, minimum: 1, maximum: 100000, description: "Deliveries at once, for each node. Further ones get 503." }
+        max_body_bytes: { type: integer, minimum: 1, maximum: 33554432, default: 1048576, description: "The largest body, regardless of `--max-payload`." }
+        rate_limit: { $ref: "#/components/schemas/ChannelRateLimit", description: "`per_second` and `burst`, for each node. Further deliveries get 429." }
+        signature: { $ref: "#/components/schemas/ChannelSignature", description: "Authenticates deliveries by a [webhook signature](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/channels.md#signatures) instead of an API key." }
+        ingress: { $ref: "#/components/schemas/ChannelIngress", description: "The [Kafka topics](https://github.com/spoolraft/spoolraft/blob/main/docs/guides/kafka.md#settings) to consume." }
+        forward_headers: { type: array, maxItems: 32, items: { type: string, minLength: 1, maxLength: 256 }, description: "The [headers that steps receive](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/channels.md#forwarded-headers). The default is the provider's, or none." }
+        empty_response: { type: boolean, description: "If true, a success or a duplicate gets an empty `text/plain` 200. It excludes `answer`, and is the default for a `slack` channel that only stores messages." }
     ChannelDeduplication:
       type: object
       additionalProperties: true
       properties:
-        header: { type: string, description: "The request header that contains the deduplication key, or a field of a JSON body, such as `$.data[0].id`. It is required unless the signature names a provider." }
-        window_secs: { type: integer, minimum: 1, maximum: 604800, description: "The default is 300, or covers the last retry of the signature's provider." }
-        connector: { $ref: "#/components/schemas/Name" }
-        on_backend_error: { type: string, enum: [allow, deny], default: allow }
-        required: { type: boolean, description: An HTTP delivery without the header gets 400. }
-        quoted_keys: { type: boolean, description: "A key in an HTTP header may be a quoted string, and is then the same key as without the quotes." }
-        compare_body: { type: boolean, description: An HTTP delivery that reuses a key with a different body gets 422. }
+        header: { type: string, description: "The header that holds the key, or a path into a JSON body, such as `$.entry[0].id`. It is required unless the signature names a provider." }
+        window_secs: { type: integer, minimum: 1, maximum: 604800, description: "How long a key is remembered after it is settled. The default is the provider's, or 300." }
+        connector: { $ref: "#/components/schemas/Name", description: "The connector that stores the keys. The default is the replicated store, or memory on a single `spoolraft dev` node." }
+        on_backend_error: { type: string, enum: [allow, deny], default: allow, description: "What a delivery gets [when the store fails](https://github.com/spoolraft/spoolraft/blob/main/docs/guides/channels.md#when-the-key-store-fails)." }
+        required: { type: boolean, description: "If true, an HTTP delivery without the header gets 400. Otherwise it is processed unchecked." }
+        quoted_keys: { type: boolean, description: "If true, a key in an HTTP header may be a quoted string (RFC 9651). After you enable it, repeats of stored quoted keys run once more." }
+        compare_body: { type: boolean, description: "If true, an HTTP delivery that reuses a key with a different body gets 422." }
     ChannelRateLimit:
       type: object
       additionalProperties: true
@@ -4206,8 +4286,8 @@ components:
       additionalProperties: true
       required: [form, secrets]
       properties:
-        form: { type: string, description: "`github`, `shopify`, `slack`, `standard-webhooks`, `stripe`, `svix` or the general `hmac`. Later versions may add forms." }
-        secrets: { type: array, minItems: 1, maxItems: 8, items: { type: string }, description: "A signature made with any of these secrets is accepted. Each refers to an environment variable on every node, such as ${SPOOLRAFT_SECRET_HOOK}." }
+        form: { type: string, description: "The general `hmac`, or one of the providers `github`, `shopify`, `slack`, `standard-webhooks`, `stripe` and `svix`." }
+        secrets: { type: array, minItems: 1, maxItems: 8, items: { type: string }, description: "References to variables, such as `${SPOOLRAFT_SECRET_HOOK}`. A signature made with any of them is accepted." }
         header: { type: string, description: "For `hmac`, the header that holds the signature." }
         hash: { type: string, description: "For `hmac`, one of `sha1`, `sha256` (the default) and `sha512`." }
         encoding: { type: string, description: "For `hmac`, either `hex` (the default) or `base64`." }
@@ -4228,11 +4308,11 @@ components:
       additionalProperties: true
       required: [url]
       properties:
-        url: { type: string }
-        method: { type: string, default: POST }
+        url: { type: string, description: "The server that receives the body. Its response replaces the body. Redirects are not followed." }
+        method: { type: string, default: POST, description: "The request's method." }
         key_header: { type: string, description: The header in which to send the delivery's deduplication key. }
-        headers: { type: object, additionalProperties: { type: string } }
-        answer: { $ref: "#/components/schemas/PassedAnswer" }
+        headers: { type: object, additionalProperties: { type: string }, description: "Fixed request headers, which override all others." }
+        answer: { $ref: "#/components/schemas/PassedAnswer", description: "If present, the client gets the server's status, and the response headers in `answer.headers`. `answer.final_statuses` lists [final statuses](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/channels.md#final-statuses)." }
     PassedAnswer:
       description: If present, the delivery returns the server's 2xx status.
       type: object
@@ -4245,21 +4325,21 @@ components:
       additionalProperties: true
       required: [queue]
       properties:
-        spool: { $ref: "#/components/schemas/Name", description: The default is the spool `default`. }
-        queue: { $ref: "#/components/schemas/Name" }
-        delay_seconds: { type: integer, minimum: 0, maximum: 604800, default: 0 }
-        tenant_from: { type: string, description: "The request header that names the message's tenant, or a field of a JSON body, such as `$.account`." }
-        group_from: { type: string, description: "The request header that names the message's group, or a field of a JSON body, such as `$.document`." }
+        spool: { $ref: "#/components/schemas/Name", description: "The spool, by default `default`." }
+        queue: { $ref: "#/components/schemas/Name", description: "The queue that receives the body as a message." }
+        delay_seconds: { type: integer, minimum: 0, maximum: 604800, default: 0, description: "How long the message stays invisible." }
+        tenant_from: { type: string, description: "The header or JSON path, such as `$.account`, that names the tenant. A missing or invalid value means no tenant." }
+        group_from: { type: string, description: "The header or JSON path that names the group. An invalid name is hashed. Without a value, the message has no group, or that of `key_as_group`." }
     PublishStep:
       type: object
       additionalProperties: true
       required: [topic]
       properties:
-        spool: { $ref: "#/components/schemas/Name", description: The default is the spool `default`. }
+        spool: { $ref: "#/components/schemas/Name", description: "The spool, by default `default`." }
         topic: { $ref: "#/components/schemas/TopicName" }
-        delay_seconds: { type: integer, minimum: 0, maximum: 604800, default: 0 }
-        tenant_from: { type: string, description: "The request header that names the message's tenant, or a field of a JSON body, such as `$.account`." }
-        group_from: { type: string, description: "The request header that names the message's group, or a field of a JSON body, such as `$.document`." }
+        delay_seconds: { type: integer, minimum: 0, maximum: 604800, default: 0, description: "How long the message stays invisible." }
+        tenant_from: { type: string, description: "The header or JSON path, such as `$.account`, that names the tenant. A missing or invalid value means no tenant." }
+        group_from: { type: string, description: "The header or JSON path that names the group. An invalid name is hashed. Without a value, the message has no group, or that of `key_as_group`." }
     ChannelCallStep:
       type: object
       additionalProperties: true
@@ -4315,9 +4395,9 @@ components:
       additionalProperties: true
       required: [type, backend]
       properties:
-        type: { type: string, const: cache }
-        backend: { type: string, enum: [raft, redis, memory] }
-        url: { type: string, description: "The Redis URL. Write secrets as references to environment variables on every node, such as ${SPOOLRAFT_SECRET_REDIS}." }
+        type: { type: string, const: cache, description: "Always `cache`." }
+        backend: { type: string, enum: [raft, redis, memory], description: "Where the keys are. Memory suits only a single node, which keeps up to 1,000,000 keys per channel until it restarts." }
+        url: { type: string, description: "The URL of a Redis or Valkey server, which must not be a sharded Redis Cluster. Write secrets as references, such as `${SPOOLRAFT_SECRET_REDIS}`." }
     ChannelState:
       description: |
         `loading` means that the connector is being tested. `fallback` means that a single node keeps the deduplication keys in memory
@@ -4477,49 +4557,49 @@ components:
       additionalProperties: true
       required: [term, seenBy, voters, votersWell, healthy, mayFail, nodes]
       properties:
-        clusterId: { type: string, description: Absent until the cluster has been bootstrapped. }
-        term: { $ref: "#/components/schemas/Count" }
-        leader: { $ref: "#/components/schemas/NodeName" }
-        seenBy: { $ref: "#/components/schemas/NodeName" }
-        voters: { $ref: "#/components/schemas/Count" }
-        votersWell: { type: integer, format: int64, minimum: 0, description: "The number of healthy voters, which are reachable, receive the log, are up to date, have disk space and could restart." }
-        healthy: { type: boolean, description: "True if there is a leader that a quorum can use and whose writes are not stalled, and a quorum of voters is healthy." }
+        clusterId: { type: string, description: "The cluster's Raft state, where it is known." }
+        term: { $ref: "#/components/schemas/Count", description: "The cluster's Raft state, where it is known." }
+        leader: { $ref: "#/components/schemas/NodeName", description: "The cluster's Raft state, where it is known." }
+        seenBy: { $ref: "#/components/schemas/NodeName", description: "The node whose view this is: the leader or, if that is unreachable, the responding node." }
+        voters: { $ref: "#/components/schemas/Count", description: "The number of voters." }
+        votersWell: { type: integer, format: int64, minimum: 0, description: "The number of voters that are reachable, keep up with the log, have disk space and could restart." }
+        healthy: { type: boolean, description: "True if the cluster [can store writes](https://github.com/spoolraft/spoolraft/blob/main/docs/operations/health.md)." }
         mayFail: { type: integer, format: int64, minimum: 0, description: How many more voters can fail without losing quorum. }
-        warnings: { type: array, items: { type: string }, description: "Problems that need an operator's attention, as sentences. Absent if there are none." }
-        nodes: { type: array, items: { $ref: "#/components/schemas/ClusterNode" } }
-        backupAgeMs: { type: integer, format: int64, minimum: -1, description: "The time since the last confirmed backup, or -1 if there is none. A development server omits it." }
+        warnings: { type: array, items: { type: string }, description: "Problems that need an operator, as sentences." }
+        nodes: { type: array, items: { $ref: "#/components/schemas/ClusterNode" }, description: "The members, and the nodes that wait to join." }
+        backupAgeMs: { type: integer, format: int64, minimum: -1, description: "The time since the last confirmed backup, or -1 if there is none." }
     ClusterNode:
       description: For an unreachable node, unknown fields are absent.
       type: object
       additionalProperties: true
       required: [name, instance, role, reachable, lastContactMs, lagEntries, clockOffsetMs, diverged, diskFull]
       properties:
-        name: { $ref: "#/components/schemas/NodeName" }
-        instance: { type: string, description: The id of the node's data directory. A node with an emptied directory is a new instance. }
-        role: { type: string, enum: [leader, voter, non-voter, joining] }
-        reachable: { type: boolean }
-        lastContactMs: { type: integer, format: int64, minimum: -1, description: "The time since the last contact, or -1 if there has been none since the reporting node started." }
-        peerAddress: { type: string }
-        apiAddress: { type: string }
-        gossipAddress: { type: string }
-        version: { type: string }
-        appliedIndex: { $ref: "#/components/schemas/Count" }
-        commitIndex: { $ref: "#/components/schemas/Count" }
-        lagEntries: { type: integer, format: int64, minimum: 0, description: How many log entries the node is behind the reporting node. }
-        clockOffsetMs: { type: integer, format: int64, description: How far the node's clock is ahead of the reporting node's. }
-        stateIndex: { type: integer, format: int64, minimum: 0, description: The log entry after which the node's state had the digest `stateHash`. }
-        stateHash: { type: string, pattern: "^[0-9a-f]{16}$" }
-        diverged: { type: boolean, description: "True if the node's state differed from the others' at the same log entry, which is a bug." }
-        diskFull: { type: boolean }
-        outdated: { type: boolean, description: "True if the node runs a version that cannot read the log, and so no longer receives it. Absent otherwise." }
-        full: { type: string, description: "The resource that the node has run out of, `memory` or `disk`, which stops the cluster from storing more. Absent otherwise." }
-        memoryBytes: { type: integer, format: int64, minimum: 0, description: The memory that the process may use. }
-        memoryUsedBytes: { type: integer, format: int64, minimum: 0, description: The memory in use. Sends are rejected above 70% of `memoryBytes`. }
-        diskBytes: { type: integer, format: int64, minimum: 0, description: The size of the disk that holds the data directory. }
-        diskFreeBytes: { type: integer, format: int64, minimum: 0 }
-        missingPayloadBytes: { type: integer, format: int64, minimum: 0, description: The bytes of payloads that the node has yet to fetch from the others. It is absent once the node has caught up. }
-        behind: { type: string, description: "Why the node does not keep up with the log, so that it does not count as healthy: `disk_stalled`, `log_write_failed`, `snapshot_failed`, `installing_snapshot`, `applying` or `entries_not_received`. Absent if it keeps up." }
-        behindDetail: { type: string, description: "The same reason for people, with the node's error if there is one." }
+        name: { $ref: "#/components/schemas/NodeName", description: "The node's identity. A node with an emptied data directory is a new instance." }
+        instance: { type: string, description: "The node's identity. A node with an emptied data directory is a new instance." }
+        role: { type: string, enum: [leader, voter, non-voter, joining], description: "`leader`, `voter`, `non-voter` (catching up) or `joining` (waiting for admission)." }
+        reachable: { type: boolean, description: "Whether and how long ago the node responded. -1 means never since `seenBy` started." }
+        lastContactMs: { type: integer, format: int64, minimum: -1, description: "Whether and how long ago the node responded. -1 means never since `seenBy` started." }
+        peerAddress: { type: string, description: "The node's identity. A node with an emptied data directory is a new instance." }
+        apiAddress: { type: string, description: "The node's identity. A node with an emptied data directory is a new instance." }
+        gossipAddress: { type: string, description: "The node's identity. A node with an emptied data directory is a new instance." }
+        version: { type: string, description: "The node's identity. A node with an emptied data directory is a new instance." }
+        appliedIndex: { $ref: "#/components/schemas/Count", description: "The node's position in the log, and how far it is behind `seenBy`." }
+        commitIndex: { $ref: "#/components/schemas/Count", description: "The node's position in the log, and how far it is behind `seenBy`." }
+        lagEntries: { type: integer, format: int64, minimum: 0, description: "The node's position in the log, and how far it is behind `seenBy`." }
+        clockOffsetMs: { type: integer, format: int64, description: "How far the node's clock is ahead of `seenBy`." }
+        stateIndex: { type: integer, format: int64, minimum: 0, description: "The digest of the node's state after an entry, and whether it differed from another node's, which is a bug." }
+        stateHash: { type: string, pattern: "^[0-9a-f]{16}$", description: "The digest of the node's state after an entry, and whether it differed from another node's, which is a bug." }
+        diverged: { type: boolean, description: "The digest of the node's state after an entry, and whether it differed from another node's, which is a bug." }
+        diskFull: { type: boolean, description: "The disk is so full that the node avoids leading." }
+        outdated: { type: boolean, description: "The node's version cannot read the log." }
+        full: { type: string, description: "`memory` or `disk`, if the node is [full](https://github.com/spoolraft/spoolraft/blob/main/docs/operations/capacity.md#when-a-node-is-full)." }
+        memoryBytes: { type: integer, format: int64, minimum: 0, description: "The memory budget and its use." }
+        memoryUsedBytes: { type: integer, format: int64, minimum: 0, description: "The memory budget and its use." }
+        diskBytes: { type: integer, format: int64, minimum: 0, description: "The data disk's size and free space." }
+        diskFreeBytes: { type: integer, format: int64, minimum: 0, description: "The data disk's size and free space." }
+        missingPayloadBytes: { type: integer, format: int64, minimum: 0, description: "The payloads that the node has yet to fetch from the others." }
+        behind: { type: string, description: "Why the node does not keep up: `disk_stalled`, `log_write_failed`, `snapshot_failed`, `installing_snapshot`, `applying` or `entries_not_received`." }
+        behindDetail: { type: string, description: "The same reason for people." }
     FinishedUpgrade:
       type: object
       additionalProperties: true
@@ -4576,7 +4656,7 @@ components:
       additionalProperties: true
       required: [message]
       properties:
-        kind: { type: string, description: A machine-readable error code. Absent if the status is sufficient. Later releases may add kinds. }
+        kind: { type: string, description: "A machine-readable error code, which `x-errors` explains. Absent if the status is sufficient. Later releases may add kinds." }
         message: { type: string, description: "A human-readable explanation, whose wording may change." }
         details: { type: object, additionalProperties: {}, description: Additional data for some kinds. }
 

@@ -169,14 +169,6 @@ func TestSettingTableMatchesDocument(t *testing.T) {
 	}
 }
 
-func TestDocumentNamesEveryKind(t *testing.T) {
-	for kind := range kindsInCode(t) {
-		if !strings.Contains(openAPIDocument, "`"+kind+"`") {
-			t.Errorf("%s is missing", kind)
-		}
-	}
-}
-
 func TestDocumentIsServed(t *testing.T) {
 	w := do(newTestServer(t, &fakeBroker{}), "GET", "/openapi.yaml", "", "Authorization", "")
 	wantStatus(t, w, 200)

@@ -62,21 +62,23 @@ func kindsInCode(t *testing.T) map[string]int {
 	return kinds
 }
 
-func TestErrorsPage(t *testing.T) {
+func TestDocumentListsEveryKind(t *testing.T) {
 	kinds := kindsInCode(t)
 	kinds["queue_busy"] = 409 // This kind is reserved, and the code never returns it.
-	for _, row := range tableRows(t, "errors.md", 5) {
-		if !strings.HasPrefix(row[1], "`") {
-			continue
+	for group := range contract().at("x-errors").fields() {
+		for _, listed := range contract().at("x-errors", group).items() {
+			kind := listed.text("kind")
+			if kind == "" {
+				continue
+			}
+			if status, known := kinds[kind]; !known || status != 0 && strconv.Itoa(status) != listed.text("status") {
+				t.Errorf("x-errors lists %s %s, but the code has status %d (known: %v)", listed.text("status"), kind, status, known)
+			}
+			delete(kinds, kind)
 		}
-		kind := strings.Trim(row[1], "`")
-		if status, known := kinds[kind]; !known || status != 0 && strconv.Itoa(status) != row[0] {
-			t.Errorf("the page lists %s %s, but the code has status %d (known: %v)", row[0], kind, status, known)
-		}
-		delete(kinds, kind)
 	}
 	for kind := range kinds {
-		t.Errorf("the page does not list %s", kind)
+		t.Errorf("x-errors does not list %s", kind)
 	}
 }
 

@@ -19,7 +19,7 @@ TOOL       = $(GO) tool -modfile=tools/go.mod
 SHORTHANDS = simulate faults planted elections fuzz faults-delayed faults-backlog faults-sqs faults-all planted-fsm crashpoints
 
 .DEFAULT_GOAL := help
-.PHONY: help build dev up down image release clean test test-all nightly $(SHORTHANDS) lint fmt cover docs manifest pictures \
+.PHONY: help build dev up down image packages release clean test test-all nightly $(SHORTHANDS) lint fmt cover docs manifest pictures \
         bench benchmarks compare bench-sqs measure-recovery compare-bullmq compare-celery python-env typescript
 
 help:
@@ -113,6 +113,9 @@ pictures: ## Save screenshots of the console and the dashboard in out/pictures
 	TEST_TIER=all $(GO) test -count=1 -tags browser -artifacts -outputdir out/pictures ./test/console
 	TEST_TIER=all $(GO) test -count=1 -run TestEveryPanel -artifacts -outputdir out/pictures ./test/monitoring
 	@find out/pictures -type f -exec mv {} out/pictures \; && rm -r out/pictures/_artifacts
+
+packages: ## Build the binaries, wheels and npm packages in dist/; PLATFORMS selects some
+	tools/packages.sh
 
 release: ## Build the binaries, images, chart and packages in dist/; VERSION checks their versions, and PLATFORMS selects some
 	tools/release.sh $(VERSION)

@@ -236,8 +236,8 @@ sqs-clients) ## The SQS and SNS clients of every language, with their linters
   ;;
 workers-long) ## The scenarios for all workers, with STOPS (100) stops under load
   long_test . ./test/workers -stops "${STOPS:-100}" "$@" ;;
-npm-git) ## The tutorial, with the TypeScript package from a Git URL
-  FROM_GIT=1 long_test . ./test/operations -run TestPages/tutorial "$@" ;;
+installs) ## Each way to install a client, with the two latest versions of npm
+  long_test . ./test/operations -run TestClientsInstall "$@" ;;
 limits) ## Requests at several limits at once, on small nodes
   long_test . ./test/limits -run Together -seed "$(date +%s)" -seeds 30 -rounds 8 "$@" ;;
 generated) ## Every generated scenario for the rules on failures

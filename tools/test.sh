@@ -20,7 +20,7 @@ stages_of() {
   nightly-simulator) echo reach crashpoints histories ;;
   nightly-planted) echo model planted-fsm planted ;;
   nightly-faults) echo faults faults-delayed race-slow schedules webhooks ;;
-  nightly-upgrades) echo upgrades npm-git ;;
+  nightly-upgrades) echo upgrades installs ;;
   nightly-operations) echo runbooks kubernetes restore compose-production limits kafka ;;
   nightly-pods) echo pods ;;
   nightly-clients) echo sqs-clients workers-long django traces mistakes ;;

@@ -94,7 +94,7 @@ export class Admin<P extends object> {
     return this.transport.config;
   }
 
-  /** Closes idle connections. They do not keep the process alive, so this is optional. */
+  /** Closes idle connections, which is optional because they do not keep the process alive. */
   close(): void {
     this.transport.close();
   }
@@ -169,12 +169,13 @@ export class Admin<P extends object> {
     }
   }
 
-  /** Changes the given settings. A null removes a setting. */
+  /** Changes the given settings, and removes those that are `null`. */
   async updateQueue(queue: string, settings: api.QueueSettings, options?: CallOptions): Promise<api.Queue> {
     const request = resource<api.Queue>("PATCH", this.requests.queue(queue), "uid", settings);
     return this.call({ ...request, idempotent: false }, options);
   }
 
+  /** Returns a queue with its `settings` and `stats`. */
   async getQueue(queue: string, options?: CallOptions): Promise<api.Queue> {
     return this.call(resource<api.Queue>("GET", this.requests.queue(queue), "uid"), options);
   }
@@ -190,7 +191,7 @@ export class Admin<P extends object> {
     return (await this.#runJob("purge", queue, { action: "discard" }, options)).done;
   }
 
-  /** Returns all dead letters or one tenant's to the queues that they failed in, and waits for the end. */
+  /** Moves all dead letters or one tenant's back to the queues that they failed in, and waits for the end. */
   async redriveQueue(
     queue: string,
     options: CallOptions & { tenant?: string; perSecond?: number } = {},
@@ -318,16 +319,18 @@ export class Admin<P extends object> {
     return result;
   }
 
-  /** Creates a topic. It may already exist, provided that its settings are equal. */
+  /** Creates a topic, or accepts an existing one with equal settings. */
   async createTopic(topic: string, settings: api.TopicSettings = {}, options?: CallOptions): Promise<api.Topic> {
     return this.call(resource<api.Topic>("PUT", this.requests.topic(topic), "uid", settings), options);
   }
 
+  /** Changes the given settings. */
   async updateTopic(topic: string, settings: api.TopicSettings, options?: CallOptions): Promise<api.Topic> {
     const request = resource<api.Topic>("PATCH", this.requests.topic(topic), "uid", settings);
     return this.call({ ...request, idempotent: false }, options);
   }
 
+  /** Returns a topic with its `settings`, `stats` and `subscriptions`. */
   async getTopic(topic: string, options?: CallOptions): Promise<api.Topic> {
     return this.call(resource<api.Topic>("GET", this.requests.topic(topic), "uid"), options);
   }
@@ -406,6 +409,7 @@ export class Admin<P extends object> {
     return this.call(resource<api.Schedule>("PUT", this.requests.schedule(name), "state", all), options);
   }
 
+  /** Returns a schedule with its `state`, `lastTick` and `nextTicks`. */
   async getSchedule(name: string, options?: CallOptions): Promise<api.Schedule> {
     return this.call(resource<api.Schedule>("GET", this.requests.schedule(name), "state"), options);
   }
@@ -419,15 +423,17 @@ export class Admin<P extends object> {
     return this.list(`${this.requests.spool}/${path}`, { prefix: prefix || undefined, tenant }, { signal });
   }
 
+  /** Stops a schedule until it is resumed. It stores no message after this has resolved. */
   async pauseSchedule(name: string, options?: CallOptions): Promise<api.Schedule> {
     return this.call(resource<api.Schedule>("POST", `${this.requests.schedule(name)}/pause`, "state"), options);
   }
 
-  /** Resumes a schedule. The ticks of the pause are not sent, but those that were due before it are. */
+  /** Ends a pause, without sending the ticks that fell into it. Those that were due before it are sent. */
   async resumeSchedule(name: string, options?: CallOptions): Promise<api.Schedule> {
     return this.call(resource<api.Schedule>("POST", `${this.requests.schedule(name)}/resume`, "state"), options);
   }
 
+  /** Deletes a schedule. The messages that it has sent stay in their queues. */
   async deleteSchedule(name: string, options?: DeleteOptions): Promise<void> {
     return this.#delete("schedule", this.requests.schedule(name), options);
   }

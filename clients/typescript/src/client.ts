@@ -55,7 +55,7 @@ export class Client<P extends object = AnyPayloads> extends Admin<P> {
     return this.#send({ kind: "queue", name: queue }, payload, options);
   }
 
-  /** Stores a copy in every subscribed queue whose filter matches, or in none. */
+  /** Atomically stores a copy in every subscribed queue whose filter matches. */
   async publish<T extends Name<P>>(topic: T, payload: P[T], options?: SendOptions): Promise<Sent> {
     return this.#send({ kind: "topic", name: topic }, payload, options);
   }
@@ -163,9 +163,8 @@ export class Client<P extends object = AnyPayloads> extends Admin<P> {
   }
 
   /**
-   * Is like `release`, but stores the reason, and the delay does not restart the message's retention. When the retention
-   * ends, the message moves to the dead-letter queue, if there is one. Until every node supports postponing, the request
-   * is refused at once and the lease continues.
+   * Works like `release`, but stores the reason and does not restart the message's retention. When that ends, the
+   * message moves to the dead-letter queue, if there is one.
    */
   async postpone(delivery: Delivery, options?: CallOptions & { reason?: string; delayMs?: number }): Promise<void> {
     const { signal, ...rest } = options ?? {};

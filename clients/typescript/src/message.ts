@@ -21,7 +21,7 @@ export const MESSAGE_FIELDS = [
 ] as const;
 
 export interface MessageOptions {
-  /** With a key, the message is retried until its outcome is known, and is stored once. */
+  /** A queue stores one message for each key within its window, even if the call is repeated. */
   dedupKey?: string;
   /** Hides the message for this long, rounded up to whole seconds. */
   delayMs?: number;

@@ -104,7 +104,7 @@ class Client:
     def create_queue(
         self, /, queue: str, *, exist_ok: bool = False, timeout: float | None = None, **settings: Any
     ) -> dict[str, Any]:
-        """Creates a queue and returns it. Settings have their names in the HTTP API, such as `maxRetries`.
+        """Creates a queue. Settings have their names in the HTTP API, such as `maxRetries`.
 
         With `exist_ok`, an existing queue gets the given settings and keeps its others. If that would delete
         messages or forget deduplication keys, it raises `queue_exists`, and `update_queue` has to make the change.
@@ -133,7 +133,7 @@ class Client:
             raise
 
     def update_queue(self, /, queue: str, *, timeout: float | None = None, **settings: Any) -> dict[str, Any]:
-        """Changes the given settings and returns the queue. None removes a setting."""
+        """Changes the given settings, and removes those that are `None`."""
         return self._call(self._requests.queue("PATCH", queue, settings), _end(timeout))
 
     def get_queue(self, queue: str, *, timeout: float | None = None) -> dict[str, Any]:
@@ -159,7 +159,7 @@ class Client:
     def redrive_queue(
         self, queue: str, *, tenant: str = _EVERY_TENANT, per_second: int | None = None, timeout: float | None = None
     ) -> dict[str, Any]:
-        """Returns all dead letters or one tenant's to the queues that they failed in, and waits for the end.
+        """Moves all dead letters or one tenant's back to the queues that they failed in, and waits for the end.
 
         The result is the job. Its `done` counts the moved messages, and `skipped` is present if any had to stay.
         """
@@ -215,7 +215,9 @@ class Client:
         handles: bool = False,
         timeout: float | None = None,
     ) -> dict[str, Any]:
-        """Searches the spool by a message id, stable id or publish id, or by a key whose window has not ended.
+        """Searches the spool for a message, follows it through its moves, and says how it ended.
+
+        It takes a message id, a stable id or a publish id, or a key whose window has not ended.
 
         The result's `items` has an entry for each queue that a message has been in. One whose `state` is "gone" has
         `ended`, unless the server no longer knows. `publishes` has the publishes with the id or key. If one
@@ -274,11 +276,11 @@ class Client:
         return result
 
     def create_topic(self, /, topic: str, *, timeout: float | None = None, **settings: Any) -> dict[str, Any]:
-        """Creates a topic and returns it. The topic may already exist, provided that its settings are equal."""
+        """Creates a topic, or accepts an existing one with equal settings."""
         return self._call(self._requests.topic("PUT", topic, settings), _end(timeout))
 
     def update_topic(self, /, topic: str, *, timeout: float | None = None, **settings: Any) -> dict[str, Any]:
-        """Changes the given settings and returns the topic."""
+        """Changes the given settings."""
         return self._call(self._requests.topic("PATCH", topic, settings), _end(timeout))
 
     def get_topic(self, topic: str, *, timeout: float | None = None) -> dict[str, Any]:
@@ -384,11 +386,11 @@ class Client:
         return self._list(lambda after: self._requests.schedules(prefix, selected, after), _end(timeout))
 
     def pause_schedule(self, name: str, *, timeout: float | None = None) -> dict[str, Any]:
-        """Stops a schedule. It stores no message after this has returned."""
+        """Stops a schedule until it is resumed. It stores no message after this has returned."""
         return self._call(self._requests.change_schedule(name, "pause"), _end(timeout))
 
     def resume_schedule(self, name: str, *, timeout: float | None = None) -> dict[str, Any]:
-        """Ends a pause. The ticks during the pause are not sent, but those that were due before it are."""
+        """Ends a pause, without sending the ticks that fell into it. Those that were due before it are sent."""
         return self._call(self._requests.change_schedule(name, "resume"), _end(timeout))
 
     def delete_schedule(self, name: str, *, missing_ok: bool = False, timeout: float | None = None) -> None:
@@ -429,7 +431,7 @@ class Client:
         tenant: str | None = None,
         timeout: float | None = None,
     ) -> Sent:
-        """Stores a copy in every subscribed queue whose filter matches, or in none. It is retried like `send`.
+        """Atomically stores a copy in every subscribed queue whose filter matches. It is retried like `send`.
 
         A topic without an active subscription refuses it with the kind "no_subscription".
         """
@@ -559,7 +561,7 @@ class Client:
     def postpone(
         self, delivery: Delivery, *, reason: str | None = None, delay: float | None = None, timeout: float | None = None
     ) -> None:
-        """Is like `release`, but stores the reason, and the delay does not restart the message's retention.
+        """Works like `release`, but stores the reason and does not restart the message's retention.
 
         If the queue has a retention, the message moves to the dead-letter queue, if there is one, when that ends.
         """

@@ -26,7 +26,7 @@ var projects = []project{
 	{"pip", "Python", `python3 -m venv venv; . venv/bin/activate`, `python -c 'from spoolraft import Client'`},
 	npmProject("11"),
 	npmProject("12"),
-	{"go", "Go", `go mod init shop`, `echo 'package shop; import _ "github.com/spoolraft/spoolraft/client"' > shop.go; go build`},
+	{"go", "Go", `go mod init shop`, `echo 'package shop; import _ "github.com/spoolraft/spoolraft/client"' > shop.go; go mod tidy; go build`},
 }
 
 // TestClientsInstall runs the commands in the tables of the page on installation. Each gets its own clone of the

@@ -62,7 +62,7 @@ lint: python-env typescript ## Run the linters, the type checkers and the check 
 	@files=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$files" ] || { echo "not formatted, run make fmt:"; echo "$$files"; exit 1; }
 	$(VENV)/bin/ruff format --check $(PYTHON_SRC)
 	$(VENV)/bin/ruff check $(PYTHON_SRC)
-	$(VENV)/bin/mypy --strict --config-file clients/python/pyproject.toml --cache-dir out/python/mypy clients/python/src clients/server
+	$(VENV)/bin/mypy --strict --config-file clients/python/pyproject.toml --cache-dir out/python/mypy clients/python/src clients/python/tools clients/server
 	tools/lint-scripts.sh
 	$(TS)/node_modules/.bin/tsc --allowJs --noEmit --strict --target esnext --module esnext --lib esnext,dom \
 	  $$(grep -lx '// @ts-check' httpapi/console/files/*.js)

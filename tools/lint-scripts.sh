@@ -15,7 +15,7 @@ shellcheck=$(go run ./test/support/testtool/need shellcheck)
 [ -n "$shellcheck" ]
 
 git grep --untracked -nIE '^#!.*[/ ](ba)?sh( |$)' | sed -n 's/:1:#!.*//p' | xargs -t "$shellcheck"
-git ls-files -co --exclude-standard '*.js' '*.[cm]js' '*.ts' |
+git ls-files -co --exclude-standard '*.js' '*.[cm]js' '*.ts' '*.mts' |
   grep -vFx "$unlinted" | xargs -t npx --yes @biomejs/biome@2.6.13 ci --error-on-warnings
 # "make lint" type-checks the console modules that ask for it.
 missing=$(git grep --untracked -L '^// @ts-check$' -- 'httpapi/console/files/*.js' | grep -vFx "$untyped" || true)

@@ -10,7 +10,7 @@ SOURCE = Path(__file__).parents[1] / "src/spoolraft/_client.py"
 def describe_keyword(name: str, default: ast.expr | None) -> str:
     """Shows a default only if it is a number other than 0, because the others mean "not set"."""
     value = default.value if isinstance(default, ast.Constant) else None
-    return f"{name}={value or ''}"
+    return f"{name}={value!r}" if value else f"{name}="
 
 
 def describe_method(method: ast.FunctionDef) -> dict[str, str]:

@@ -1,7 +1,8 @@
 // Prints the public methods of Client as JSON, from which the manual's tables are generated.
 
+import assert from "node:assert/strict";
 import { join } from "node:path";
-import { API, SignatureKind, type Symbol as Declared } from "typescript/sync";
+import { API, type Symbol as Declared, SignatureKind } from "typescript/sync";
 
 const root = join(import.meta.dirname, "..");
 const api = new API({ cwd: root });
@@ -25,7 +26,8 @@ function describeParameter(parameter: Declared): string[] {
 
 function describeMethod(method: Declared): { name: string; call: string; result: string; doc: string } {
   const [signature] = checker.getSignaturesOfType(checker.getTypeOfSymbol(method), SignatureKind.Call);
-  const result = checker.typeToString(checker.getAwaitedType(signature.getReturnType())!);
+  const returned = signature.getReturnType();
+  const result = checker.typeToString(checker.getAwaitedType(returned) ?? returned);
   return {
     name: method.name,
     call: `${method.name}(${signature.getParameters().flatMap(describeParameter).join(", ")})`,
@@ -34,7 +36,10 @@ function describeMethod(method: Declared): { name: string; call: string; result:
   };
 }
 
-const file = checker.getSymbolAtLocation(program.getSourceFile(join(root, "src/client.ts"))!)!;
-const client = checker.getDeclaredTypeOfSymbol(checker.getMemberInModuleExports(file, "Client")!);
+const source = program.getSourceFile(join(root, "src/client.ts"));
+const file = source && checker.getSymbolAtLocation(source);
+const exported = file && checker.getMemberInModuleExports(file, "Client");
+assert(exported, "src/client.ts exports no Client");
+const client = checker.getDeclaredTypeOfSymbol(exported);
 console.log(JSON.stringify(checker.getPropertiesOfType(client).filter(isPublic).map(describeMethod)));
 api.close();

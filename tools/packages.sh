@@ -7,7 +7,7 @@ cd "$(dirname "$0")/.."
 read -ra platforms <<<"${PLATFORMS:-linux-amd64 linux-arm64 darwin-amd64 darwin-arm64}"
 version=$(sed -n 's/^__version__ = "\(.*\)"$/\1/p' clients/python/src/spoolraft/__init__.py)
 
-need() { go run ./internal/testtool/need "$@"; }
+need() { go run ./test/support/testtool/need "$@"; }
 
 rm -rf dist
 mkdir dist

@@ -5,4 +5,6 @@ confirmed. The task's id is the deduplication key, so any number of processes ma
 lock during a request.
 
 A task that is enqueued in transactions of several databases has a row in each, and is sent only if all of them exist.
+A missing row can also mean an outer transaction that is still open, or a crash between the deletions of a sent task's
+rows, so such a task is logged and never sent.
 """

@@ -46,7 +46,7 @@ type Env struct {
 	// (see [OtherStores.Cluster]) uses the fallback.
 	Replicated Store
 	// Read runs a query at the leader, for the channels that [Channel.LoadedFrom] was called on.
-	Read func(ctx context.Context, q fsm.Query) (fsm.Answer, error)
+	Read func(ctx context.Context, q fsm.Query) (fsm.QueryResult, error)
 	// Confirm is called before each http step, and stops a delivery that is no longer allowed. It may be nil.
 	Confirm func(ctx context.Context) error
 	// Refresh waits briefly until Channel knows the cluster's current channels. It may be nil.
@@ -66,8 +66,8 @@ type Delivery struct {
 	Header       http.Header // holds the content type, the trace context and, unless Record is set, the deduplication key
 	Record       *Record     // nil for an HTTP delivery
 	Body         []byte
-	Answer       Answer // the response's status and headers, which [Channel.Deliver] sets
-	Webhook      bool   // true if a signature authenticates the delivery; the channel sets it before it calls Read
+	Response     Response // the response's status and headers, which [Channel.Deliver] sets
+	Webhook      bool     // true if a signature authenticates the delivery; the channel sets it before it calls Read
 	Authenticate func() error
 	CheckOrigin  func() error
 	Read         func(maxBytes int) error // validates the rest of the request and sets Body, which may have at most maxBytes bytes
@@ -161,7 +161,7 @@ func (ch *Channel) Deliver(ctx context.Context, d *Delivery) (body []byte, err e
 	}
 	d.unwrapped = ch.config.Signature.form().eventIn(d)
 	// A called channel's step may have passed on a server's response, which stays whole.
-	defer func() { d.Answer.Empty = ch.config.EmptyResponse && d.Answer.Status == 0 }()
+	defer func() { d.Response.Empty = ch.config.EmptyResponse && d.Response.Status == 0 }()
 	key, err := ch.key(d)
 	if err != nil {
 		return nil, err
@@ -194,7 +194,7 @@ func (ch *Channel) Deliver(ctx context.Context, d *Delivery) (body []byte, err e
 		err = ch.processClaimed(ctx, c, l)
 	}
 	if codings := l.headers[contentEncoding]; len(codings) > 0 && err == nil {
-		d.Answer.set(contentEncoding, strings.Join(codings, ", "))
+		d.Response.set(contentEncoding, strings.Join(codings, ", "))
 	}
 	return l.body, l.refusalIfWithdrawn(err)
 }

@@ -100,7 +100,7 @@ type HTTPStep struct {
 	URL, Method string
 	KeyHeader   string // the header that carries the delivery's deduplication key, or "" for none
 	Headers     map[string]string
-	Answer      *PassedAnswer // if nil, only the response body is passed on
+	Response    *PassedResponse // if nil, only the response body is passed on
 }
 
 // CallStep passes the body to another channel, without an HTTP request.
@@ -131,7 +131,7 @@ func Parse(document []byte) (*Config, error) {
 		onlyStores := !slices.ContainsFunc(c.Steps, func(s Step) bool { return s.Enqueue == nil })
 		c.EmptyResponse = c.Signature.form().showsResponse && onlyStores
 	}
-	if c.EmptyResponse && slices.ContainsFunc(c.Steps, func(s Step) bool { return s.HTTP != nil && s.HTTP.Answer != nil }) {
+	if c.EmptyResponse && slices.ContainsFunc(c.Steps, func(s Step) bool { return s.HTTP != nil && s.HTTP.Response != nil }) {
 		p.fail("$.empty_response", "cannot be combined with a step's answer, which passes a server's response on")
 	}
 	if p.err != nil {
@@ -257,7 +257,7 @@ func (p *parser) httpStep(at string, raw []byte) *HTTPStep {
 		"method":     p.text(&s.Method, isFieldName, "an HTTP method"),
 		"key_header": p.text(&s.KeyHeader, isFieldName, "a valid header name"),
 		"headers":    func(at string, raw []byte) { s.Headers = p.headers(at, raw) },
-		"answer":     func(at string, raw []byte) { s.Answer = p.passedAnswer(at, raw) },
+		"answer":     func(at string, raw []byte) { s.Response = p.passedResponse(at, raw) },
 	}, "url")
 	return s
 }

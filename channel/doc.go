@@ -31,7 +31,7 @@
 //	claimend.go              ending a claim while the delivery waits
 //	pendingends.go           ending it in the background, if the key store fails
 //	atonce.go                the same in one log entry, if the workflow only stores a message
-//	workflow.go              the steps; forward.go and answer.go select the headers and the response to pass on
+//	workflow.go              the steps; forward.go and response.go select the headers and the response to pass on
 //	permit.go                stopping when the channel is changed or deleted
 //	refusal.go, trace.go     errors; trace contexts
 //	reading.go               storing a Kafka partition's records together with the read position

@@ -54,7 +54,7 @@ type load struct {
 	quoteKey    bool        // HTTP steps send the key as a quoted string
 	fromRecord  bool        // the delivery is a Kafka record, so no client waits for a response
 	signature   *Signature  // that of the channel which received the delivery; may be nil
-	answer      *Answer
+	response    *Response
 	delivery    *Delivery // the delivery as it arrived, before any step replaced the body
 
 	failOnNoResponse bool // see [KafkaIngress.FailOnNoResponse]
@@ -65,7 +65,7 @@ type load struct {
 }
 
 func (ch *Channel) newLoad(d *Delivery, key string) *load {
-	l := &load{body: d.passedOn(), contentType: d.Header.Get(contentType), key: key, fromRecord: d.Record != nil, answer: &d.Answer, delivery: d}
+	l := &load{body: d.passedOn(), contentType: d.Header.Get(contentType), key: key, fromRecord: d.Record != nil, response: &d.Response, delivery: d}
 	l.signature = ch.config.Signature
 	l.unwrapped = d.unwrapped
 	l.quoteKey = key != "" && ch.config.Deduplication.QuotedKeys

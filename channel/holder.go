@@ -87,8 +87,8 @@ func (ch *Channel) refusalOf(c Claim, d Decision) error {
 // returned claim stores that status, so that a repeated delivery gets the same status. Otherwise the
 // repeat would get the ordinary response to a duplicate, which the client would mistake for a success.
 func (l *load) completed(c Claim) Claim {
-	if l.final && l.answer.Status >= 400 {
-		c.SettledAs = withFinalStatus(c.Owner, l.answer.Status)
+	if l.final && l.response.Status >= 400 {
+		c.SettledAs = withFinalStatus(c.Owner, l.response.Status)
 	}
 	return c
 }

@@ -77,8 +77,8 @@ func TestAFinalStatusEndsADeliveryAndIsRemembered(t *testing.T) {
 		r.add("in", comparing, `"steps": [{"channel_call": {"channel": "inner"}}, {"enqueue": {"queue": "q"}}]`)
 		r.server = func(*http.Request) (int, string) { return 402, "declined" }
 		d := withBody("k", "12 EUR")
-		if body := r.ok(d); body != "declined" || d.Answer.Status != 402 {
-			r.Errorf("the response is %d %q", d.Answer.Status, body)
+		if body := r.ok(d); body != "declined" || d.Response.Status != 402 {
+			r.Errorf("the response is %d %q", d.Response.Status, body)
 		}
 		r.refused(withBody("k", "12 EUR"), 402, "final_status")
 		r.refused(withBody("k", "900 EUR"), 422, "key_reused")

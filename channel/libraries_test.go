@@ -143,7 +143,7 @@ func TestTheStandardWebhooksLibrary(t *testing.T) {
 		challenge := webhook(headers, body)
 		challenge.Header.Set("Webhook-Challenge", "Y2hhbGxlbmdl")
 		r.ok(challenge)
-		l.run("prove", "Y2hhbGxlbmdl", challenge.Answer.Header)
+		l.run("prove", "Y2hhbGxlbmdl", challenge.Response.Header)
 	}
 	if r.runs != 1 {
 		t.Errorf("%d runs", r.runs)

@@ -173,6 +173,6 @@ func slackChallenge(d *Delivery) ([]byte, bool) {
 	if json.Unmarshal(d.Body, &request) != nil || request.Type != "url_verification" {
 		return nil, false
 	}
-	d.Answer.set(contentType, "text/plain")
+	d.Response.set(contentType, "text/plain")
 	return []byte(request.Challenge), true
 }

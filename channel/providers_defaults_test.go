@@ -86,7 +86,7 @@ func TestSlacksCommandsNeedNoKeyAndShowNoResponse(t *testing.T) {
 	for range 2 {
 		command := r.webhook("slack", "", "command=%2Fdeploy&token=private")
 		r.ok(command)
-		if !command.Answer.Empty {
+		if !command.Response.Empty {
 			t.Error("Slack would show the request to its user")
 		}
 	}

@@ -201,7 +201,7 @@ func (ch *Channel) respondToChallenge(d *Delivery) error {
 		}
 	}
 	proof := s.sign(s.sign(key, []byte("wev-v1")), []byte(d.Header.Get(challengeHeader)))
-	d.Answer.set("Webhook-Challenge-Response", "v1,"+base64.StdEncoding.EncodeToString(proof))
+	d.Response.set("Webhook-Challenge-Response", "v1,"+base64.StdEncoding.EncodeToString(proof))
 	return nil
 }
 

@@ -35,8 +35,8 @@ var (
 	noResponseStatuses = []int{http.StatusRequestTimeout, http.StatusBadGateway, http.StatusGatewayTimeout}
 )
 
-// Answer holds the status and headers of the response to a successful delivery.
-type Answer struct {
+// Response holds the status and headers of the response to a successful delivery.
+type Response struct {
 	Status int         // an http step's response status (2xx or one of final_statuses); 0 if the step does not pass it on
 	Header http.Header // nil for none
 	Empty  bool        // the response to a success or a duplicate has no body; see [Config.EmptyResponse]
@@ -132,7 +132,7 @@ func (ch *Channel) request(ctx context.Context, s *HTTPStep, l *load) (err error
 	// A status that the step lists in final_statuses normally completes the delivery. A 4xx status for a Kafka
 	// record is the exception, because no client would see the error. That delivery fails instead, so that the
 	// record becomes a dead letter.
-	l.final = s.Answer.isFinal(status) && !(l.fromRecord && status >= 400)
+	l.final = s.Response.isFinal(status) && !(l.fromRecord && status >= 400)
 	switch {
 	case slices.Contains(busyStatuses, status):
 		return temporaryf("the server responded with status %d", status)
@@ -144,11 +144,11 @@ func (ch *Channel) request(ctx context.Context, s *HTTPStep, l *load) (err error
 	var body []byte
 	body, l.unread = l.readBody(ctx, response)
 	l.replaceBody(body, response.Header)
-	*l.answer = s.Answer.of(response)
+	*l.response = s.Response.of(response)
 	if l.unread != nil {
-		l.answer.Header.Del(contentType)
-		l.answer.Header.Del(contentEncoding)
-		l.answer.set(bodyOmitted, "true")
+		l.response.Header.Del(contentType)
+		l.response.Header.Del(contentEncoding)
+		l.response.set(bodyOmitted, "true")
 	}
 	return nil
 }

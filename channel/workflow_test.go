@@ -161,8 +161,8 @@ func TestASuccessWithABrokenBodyIsSettledUnlessAStepNeedsTheBody(t *testing.T) {
 				}
 				return
 			}
-			if body := r.ok(d); body != "" || d.Answer.Header.Get("Spoolraft-Body-Omitted") != "true" {
-				t.Errorf("the response is %q with %v", body, d.Answer.Header)
+			if body := r.ok(d); body != "" || d.Response.Header.Get("Spoolraft-Body-Omitted") != "true" {
+				t.Errorf("the response is %q with %v", body, d.Response.Header)
 			}
 			r.refused(keyed("k"), 409, "duplicate")
 			if requests.Load() != 1 {
@@ -185,9 +185,9 @@ func TestAStepReadsOnlyAsMuchAsItHasReserved(t *testing.T) {
 			return reserved <= free && timeout > 0
 		})
 		body := r.ok(d)
-		omitted := d.Answer.Header.Get("Spoolraft-Body-Omitted") == "true"
+		omitted := d.Response.Header.Get("Spoolraft-Body-Omitted") == "true"
 		if len(body) != want || omitted != (want == 0) {
-			t.Errorf("with %d bytes free, the response has %d bytes and the headers %v", free, len(body), d.Answer.Header)
+			t.Errorf("with %d bytes free, the response has %d bytes and the headers %v", free, len(body), d.Response.Header)
 		}
 		if unreserved := len(body) - reserved; unreserved > 4<<10 {
 			t.Errorf("%d bytes of the response were not reserved", unreserved)
@@ -385,7 +385,7 @@ func TestABodyKeepsWhatIsNeededToDecodeIt(t *testing.T) {
 			r.add("inner", `"steps": [{"http": {"url": "`+server.URL+`"}}]`)
 			r.env.HTTP = server.Client()
 			r.ok(&c.delivery)
-			got := fmt.Sprint(r.queued[0].Envelope.Attributes(), request, r.queued[1].Envelope.Attributes(), c.delivery.Answer.Header["Content-Encoding"])
+			got := fmt.Sprint(r.queued[0].Envelope.Attributes(), request, r.queued[1].Envelope.Attributes(), c.delivery.Response.Header["Content-Encoding"])
 			if got != c.want {
 				t.Errorf("got  %s\nwant %s", got, c.want)
 			}

@@ -223,7 +223,7 @@ func (c *Client) runPart(ctx context.Context, b batch, items []int, outcomes []i
 	b.beginCall(c, items)
 	defer b.send.end()
 	items = b.withoutFailedGroups(items, outcomes)
-	p := c.newPace()
+	p := c.newAttemptSchedule()
 	p.send = b.send
 	for len(items) > 0 {
 		limit := maxBatchBytes
@@ -313,7 +313,7 @@ func (b *batch) part(items []int, limit int, proxy *proxyLimit) (_ []int, bytes 
 }
 
 // attemptBatch makes one attempt. If the request fails as a whole, so does each of its items.
-func (c *Client) attemptBatch(ctx context.Context, p *pace, b batch, items []int) (outcomes []itemOutcome, whole *Error) {
+func (c *Client) attemptBatch(ctx context.Context, p *attemptSchedule, b batch, items []int) (outcomes []itemOutcome, whole *Error) {
 	k := b.call(items)
 	if b.send != nil {
 		k.send = b.send

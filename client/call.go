@@ -43,7 +43,7 @@ type call struct {
 	wait   time.Duration // how long the server may hold the request, as in a long poll
 	stream bool          // whether the caller reads the response body itself
 
-	timeout  time.Duration   // One attempt may stall for timeout + wait. If timeout is 0, the request's retry schedule ([pace]) supplies it.
+	timeout  time.Duration   // One attempt may stall for timeout + wait. If timeout is 0, the request's retry schedule ([attemptSchedule]) supplies it.
 	buffered time.Duration   // see [Client.watchUpload]
 	retrying context.Context // If retrying is set, its cancellation stops retries but not an attempt in flight.
 
@@ -86,14 +86,14 @@ func (c *Client) inSpool(path string) string {
 // outcome, the error's outcome is also [Unknown], because that attempt may have taken effect or may still
 // do so.
 func (c *Client) do(ctx context.Context, k call) (*response, error) {
-	p := c.newPace()
+	p := c.newAttemptSchedule()
 	p.send = k.send
 	a, err := c.attempt(ctx, p, k)
 	return c.retry(ctx, p, k, a, err)
 }
 
 // retry is [Client.do] for a request whose first attempt has had the result a or err.
-func (c *Client) retry(ctx context.Context, p *pace, k call, a *response, err *Error) (*response, error) {
+func (c *Client) retry(ctx context.Context, p *attemptSchedule, k call, a *response, err *Error) (*response, error) {
 	var attempts attemptLog
 	for err != nil {
 		attempts.record(err, p)
@@ -135,7 +135,7 @@ type attemptLog struct {
 	unknown bool
 }
 
-func (l *attemptLog) record(e *Error, p *pace) {
+func (l *attemptLog) record(e *Error, p *attemptSchedule) {
 	l.unknown = l.unknown || e.Outcome == Unknown
 	if e.Kind == StaleToken && e.repeatable && time.Since(p.start) < receiptWindow {
 		// No earlier attempt took effect. If one had, the server would have remembered it and reported success
@@ -167,8 +167,8 @@ const (
 	maxPause   = 2 * time.Second
 )
 
-// pace schedules the attempts of one request.
-type pace struct {
+// attemptSchedule schedules the attempts of one request.
+type attemptSchedule struct {
 	c         *Client
 	start     time.Time
 	restarted bool          // whether start has been moved
@@ -182,15 +182,15 @@ type pace struct {
 	send     *sendCall // nil unless the request stores messages
 }
 
-func (c *Client) newPace() *pace {
+func (c *Client) newAttemptSchedule() *attemptSchedule {
 	now := time.Now()
-	return &pace{c: c, start: now, due: now, timeout: min(c.firstTimeout, c.config.StallTimeout), pause: firstPause, attempts: 1}
+	return &attemptSchedule{c: c, start: now, due: now, timeout: min(c.firstTimeout, c.config.StallTimeout), pause: firstPause, attempts: 1}
 }
 
 // next waits until the next attempt is due, and reports false if the client must give up instead. A round
 // consists of one attempt at each node. The client fails over within a round without a pause, and pauses
 // between rounds. If retries are off, there is only one round.
-func (p *pace) next(ctx context.Context, e *Error) bool {
+func (p *attemptSchedule) next(ctx context.Context, e *Error) bool {
 	var wait time.Duration
 	tried := p.attempts
 	if p.shortcut {
@@ -224,7 +224,7 @@ func (p *pace) next(ctx context.Context, e *Error) bool {
 
 // wait returns the pause before the next attempt. Jitter keeps clients that failed together
 // from retrying together.
-func (p *pace) wait(e *Error) time.Duration {
+func (p *attemptSchedule) wait(e *Error) time.Duration {
 	wait := cmp.Or(e.RetryAfter, p.pause)
 	p.pause = min(2*p.pause, maxPause)
 	return wait + rand.N(wait/2+1)
@@ -255,7 +255,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 const headerWaited = "Spoolraft-Waited-Ms"
 
 // attempt sends the request once, to the current node or directly to the leader.
-func (c *Client) attempt(ctx context.Context, p *pace, k call) (*response, *Error) {
+func (c *Client) attempt(ctx context.Context, p *attemptSchedule, k call) (*response, *Error) {
 	if strings.HasPrefix(k.path, faultsPath) {
 		c.shortcut.stop() // Stop routing requests to the leader, because fault rules apply only on the node that received them.
 	}

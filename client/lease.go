@@ -181,7 +181,7 @@ func (l *keptLease) settle(s Settle) {
 
 // trySettle is like [Client.Settle], but shares its first attempt with the consumer's other settlements.
 func (l *keptLease) trySettle(ctx context.Context, s Settle) error {
-	p := l.client.newPace()
+	p := l.client.newAttemptSchedule()
 	first := l.run.settlements.share(ctx, p, operation[Settle]{item: s, batch: l.client.settleBatch})
 	if first.succeeded() {
 		return nil

@@ -66,7 +66,7 @@ func probeCall(timeout time.Duration) call {
 }
 
 // bufferedFor returns how long the body of the next attempt may wait in buffers.
-func (p *pace) bufferedFor(k call) time.Duration {
+func (p *attemptSchedule) bufferedFor(k call) time.Duration {
 	limit := min(time.Duration(len(k.body))*time.Second/slowestLink, maxBuffered)
 	if p.attempts == 1 && k.effect != everyTime && p.c.config.RetryFor >= 4*p.timeout {
 		return min(limit, p.c.config.RetryFor/2) // Only this connection may be dead, so leave time for a retry.

@@ -201,7 +201,7 @@ func (c *Client) sendShared(ctx context.Context, path string, m Message) (Sent, 
 	own := m
 	own.Payload = bytes.Clone(m.Payload)
 	own.Attributes = maps.Clone(m.Attributes)
-	p := c.newPace()
+	p := c.newAttemptSchedule()
 	lane := path
 	if m.effect() == once {
 		lane += " with keys" // Only such a request may leave a silent node early.

@@ -137,7 +137,7 @@ func (s *sendCall) noteFailure(e *Error) {
 
 // nameAttempt adds the name of its call to the next attempt of k. It leaves k.effect alone, so that a send without a
 // key waits out a silence as patiently as one that cannot be repeated.
-func (c *Client) nameAttempt(ctx context.Context, p *pace, k *call) *Error {
+func (c *Client) nameAttempt(ctx context.Context, p *attemptSchedule, k *call) *Error {
 	s := k.send
 	if s.name == "" && !s.inDoubt {
 		ticket, err := c.ticket(ctx, p, !c.isExpendable(*k))
@@ -165,7 +165,7 @@ func (s *sendCall) chooseName(ticket string) {
 }
 
 // ticket returns a ticket, or "" if the cluster issues none. It fails if the node is unavailable.
-func (c *Client) ticket(ctx context.Context, p *pace, patient bool) (string, *Error) {
+func (c *Client) ticket(ctx context.Context, p *attemptSchedule, patient bool) (string, *Error) {
 	ticket, ask := c.sessions.current()
 	if !ask {
 		return ticket, nil

@@ -75,7 +75,7 @@ type share struct {
 func (s *share) succeeded() bool { return s.endTurn == nil && s.outcome.err == nil }
 
 // share makes the first attempt at an operation, unless that has to go alone.
-func (s *sharer[T]) share(ctx context.Context, p *pace, o operation[T]) share {
+func (s *sharer[T]) share(ctx context.Context, p *attemptSchedule, o operation[T]) share {
 	s.mu.Lock()
 	l := s.lanes[o.lane]
 	if l == nil {
@@ -113,7 +113,7 @@ func (r *sharedRequest[T]) hasRoom(size int, proxy *proxyLimit) bool {
 }
 
 // beginRequest opens a request. It runs in the background, because no single caller may cancel it.
-func (s *sharer[T]) beginRequest(ctx context.Context, p pace, l *lane[T], batchOf func([]T) batch) {
+func (s *sharer[T]) beginRequest(ctx context.Context, p attemptSchedule, l *lane[T], batchOf func([]T) batch) {
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	request := &sharedRequest[T]{cancel: cancel, done: make(chan struct{})}
 	l.open = request
@@ -191,7 +191,7 @@ func (s *sharer[T]) leave(request *sharedRequest[T], m *member[T], cause error) 
 }
 
 // attempt sends the request, and gives each member its share.
-func (r *sharedRequest[T]) attempt(ctx context.Context, p *pace, batchOf func([]T) batch) {
+func (r *sharedRequest[T]) attempt(ctx context.Context, p *attemptSchedule, batchOf func([]T) batch) {
 	items := make([]T, len(r.members))
 	for i, m := range r.members {
 		items[i] = m.item
@@ -225,7 +225,7 @@ func mayBeCausedBySharing(e *Error) bool {
 }
 
 // resume completes an operation whose share has not succeeded. The call k is its own route.
-func (c *Client) resume(ctx context.Context, p *pace, k call, first share) (*response, error) {
+func (c *Client) resume(ctx context.Context, p *attemptSchedule, k call, first share) (*response, error) {
 	p.send = k.send
 	if first.endTurn != nil {
 		a, err := c.attempt(ctx, p, k)

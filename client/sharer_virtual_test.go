@@ -30,7 +30,7 @@ func newHeldLane(t *testing.T) *heldLane {
 func (l *heldLane) ack(ctx context.Context, lease string) <-chan share {
 	result := make(chan share, 1)
 	go func() {
-		result <- l.share(ctx, l.c.newPace(), operation[Settle]{item: Settle{Op: OpAck, Lease: lease}, batch: l.c.settleBatch})
+		result <- l.share(ctx, l.c.newAttemptSchedule(), operation[Settle]{item: Settle{Op: OpAck, Lease: lease}, batch: l.c.settleBatch})
 	}()
 	synctest.Wait()
 	return result

@@ -98,7 +98,7 @@ func TestRetryPausesHaveJitter(t *testing.T) {
 	}
 	seen := map[time.Duration]bool{}
 	for range 100 {
-		p := c.newPace()
+		p := c.newAttemptSchedule()
 		wait := p.wait(&Error{Status: 503, RetryAfter: time.Second})
 		if wait < time.Second || wait > 2*time.Second {
 			t.Errorf("a pause of %v", wait)

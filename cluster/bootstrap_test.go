@@ -32,8 +32,8 @@ func TestBootstrapResumesAfterARestart(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		id.Founders = []member.ID{id.MemberID()}
-		id.ClusterID = member.ClusterOf(id.Founders)
+		id.InitialMembers = []member.ID{id.MemberID()}
+		id.ClusterID = member.ClusterOf(id.InitialMembers)
 		if err := id.Save(dir); err != nil {
 			t.Fatal(err)
 		}
@@ -71,7 +71,7 @@ func TestALateInitialMemberMayVote(t *testing.T) {
 			initialMembers = append(initialMembers, c.identify(name, member.NewInstance()).MemberID())
 		}
 		a := c.identify("a", initialMembers[0].Instance())
-		a.Founders, a.ClusterID = initialMembers, member.ClusterOf(initialMembers)
+		a.InitialMembers, a.ClusterID = initialMembers, member.ClusterOf(initialMembers)
 		if err := a.Save(filepath.Join(c.dir, "a")); err != nil {
 			t.Fatal(err)
 		}

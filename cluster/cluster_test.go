@@ -204,7 +204,7 @@ func TestSingleNode(t *testing.T) {
 
 func TestInitialQuotasComeFromTheConfiguration(t *testing.T) {
 	virtual(t, func(t *testing.T) {
-		c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.Caps = fsm.Caps{MaxMessages: 2} })
+		c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.Quotas = fsm.Quotas{MaxMessages: 2} })
 		makeQueue(t, c.nodes["a"], "q")
 		for i, want := range []fsm.Code{fsm.CodeOK, fsm.CodeOK, fsm.CodeSpoolFull, fsm.CodeSpoolFull} {
 			if r := mustDo(t, c.nodes["b"], keyed("q", key(i), "")); r.Code != want {
@@ -214,7 +214,7 @@ func TestInitialQuotasComeFromTheConfiguration(t *testing.T) {
 
 		// After the cluster's first start, the quotas in the replicated state apply. The quotas in a new leader's
 		// configuration are ignored.
-		update := fsm.Command{Op: fsm.OpUpdateSpool, Spool: fsm.DefaultSpool, CapFields: fsm.FieldMaxMessages, Caps: fsm.Caps{MaxMessages: 3}}
+		update := fsm.Command{Op: fsm.OpUpdateSpool, Spool: fsm.DefaultSpool, QuotaFields: fsm.FieldMaxMessages, Quotas: fsm.Quotas{MaxMessages: 3}}
 		if r := mustDo(t, c.nodes["c"], update); r.Code != fsm.CodeOK {
 			t.Fatalf("update: %+v", r)
 		}

@@ -61,7 +61,7 @@ type Config struct {
 	// cheap, because the node calls it for every ping. See [Node.Notes].
 	Note func() string
 
-	Caps fsm.Caps // the default spool's quotas; used only at the first start
+	Quotas fsm.Quotas // the default spool's quotas; used only at the first start
 
 	// SnapshotBytes is the minimum growth of the log between snapshots, or 0 for the default. A smaller value
 	// makes the node write snapshots more often, but saves little disk space.

@@ -29,7 +29,7 @@ func TestASpoolAcceptsNothingWhileItIsEmptied(t *testing.T) {
 			t.Fatalf("a spool in use was changed to %+v", left)
 		}
 
-		mustDo(t, leader, fsm.Command{Op: fsm.OpUpdateSpool, Spool: fsm.DefaultSpool, CapFields: fsm.FieldSuspended, Suspended: true})
+		mustDo(t, leader, fsm.Command{Op: fsm.OpUpdateSpool, Spool: fsm.DefaultSpool, QuotaFields: fsm.FieldSuspended, Suspended: true})
 		var emptied atomic.Bool
 		var senders sync.WaitGroup
 		for name, n := range c.nodes {

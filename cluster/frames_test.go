@@ -9,12 +9,12 @@ import (
 )
 
 func TestAnswers(t *testing.T) {
-	a := fsm.Answer{Code: fsm.CodeOK, AppliedIndex: 7, Payload: "\xff\x00", Queues: []fsm.QueueStats{{QueueInfo: fsm.QueueInfo{Name: "q"}}}}
-	got, err := decodeAnswer(encodeAnswer(a))
+	a := fsm.QueryResult{Code: fsm.CodeOK, AppliedIndex: 7, Payload: "\xff\x00", Queues: []fsm.QueueStats{{QueueInfo: fsm.QueueInfo{Name: "q"}}}}
+	got, err := decodeQueryResult(encodeQueryResult(a))
 	if err != nil || !reflect.DeepEqual(got, a) {
 		t.Errorf("got %+v, %v", got, err)
 	}
-	if _, err := decodeAnswer(nil); err != fsm.ErrNoLeader {
+	if _, err := decodeQueryResult(nil); err != fsm.ErrNoLeader {
 		t.Errorf("an empty answer: %v", err)
 	}
 }
@@ -33,9 +33,9 @@ func TestNames(t *testing.T) {
 // No decoder may panic or hang, whatever the payload contains.
 func FuzzReadsAndWaits(f *testing.F) {
 	f.Add(appendNames(nil, "default", "q"))
-	f.Add(encodeAnswer(fsm.Answer{Payload: "x"}))
+	f.Add(encodeQueryResult(fsm.QueryResult{Payload: "x"}))
 	f.Fuzz(func(t *testing.T, payload []byte) {
-		_, _ = decodeAnswer(payload)
+		_, _ = decodeQueryResult(payload)
 		_, _, _ = decodeNames(payload)
 		_, _ = decodeLongPoll(peer.Frame{Type: peer.FrameKeyedWait, Payload: payload})
 	})

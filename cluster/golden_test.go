@@ -77,12 +77,12 @@ func documentOf(typ peer.FrameType) any {
 		return new(mesh.Status)
 	case peer.FrameJoin:
 		return new(membership.JoinRequest)
-	case peer.FrameJoinAnswer:
+	case peer.FrameJoinResponse:
 		return new(membership.JoinResponse)
 	case peer.FrameAdmin:
 		return new(adminRequest)
-	case peer.FrameAdminAnswer:
-		return new(adminAnswer)
+	case peer.FrameAdminResponse:
+		return new(adminResponse)
 	}
 	return nil
 }
@@ -92,8 +92,8 @@ func rewritten(t *testing.T, f peer.Frame) (again []byte) {
 	t.Helper()
 	var err error
 	switch f.Type {
-	case peer.FrameAnswer:
-		a, bad := decodeAnswer(f.Payload)
+	case peer.FrameQueryResult:
+		a, bad := decodeQueryResult(f.Payload)
 		if a.AppliedIndex != 7 || a.Queues[0].Settings.LeaseTimeoutSeconds != 30 || a.Payload != "lamps\xff" {
 			t.Errorf("the answer became %+v", a)
 		}

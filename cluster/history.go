@@ -19,7 +19,7 @@ type historian struct {
 	raft    *raftview.View
 	mesh    *mesh.Mesh
 	ready   func() error
-	read    func(context.Context, fsm.Query) (fsm.Answer, error) // queries this node's own state
+	read    func(context.Context, fsm.Query) (fsm.QueryResult, error) // queries this node's own state
 }
 
 // run samples the statistics until stop is closed. It takes no sample while the node is catching up or
@@ -59,14 +59,14 @@ func waitingSince(q fsm.SavedQueue, nowMs int64) int64 {
 
 // query returns this node's history. If that history is incomplete, query asks the peers, and returns the
 // history that reaches back furthest.
-func (h *historian) query(ctx context.Context, q history.Query) (history.Answer, error) {
+func (h *historian) query(ctx context.Context, q history.Query) (history.Result, error) {
 	best, err := h.local(ctx, q)
 	if err != nil || best.Whole {
 		return best, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, overviewTimeout)
 	defer cancel()
-	asked, answers := 0, make(chan *history.Answer)
+	asked, answers := 0, make(chan *history.Result)
 	for _, id := range h.raft.Peers() {
 		if l := h.mesh.Link(id); l != nil {
 			asked++
@@ -82,13 +82,13 @@ func (h *historian) query(ctx context.Context, q history.Query) (history.Answer,
 }
 
 // local returns this node's own history.
-func (h *historian) local(ctx context.Context, q history.Query) (history.Answer, error) {
+func (h *historian) local(ctx context.Context, q history.Query) (history.Result, error) {
 	if _, ok := h.replica.Sealer(); !ok {
-		return history.Answer{}, fsm.ErrNoState
+		return history.Result{}, fsm.ErrNoState
 	}
 	now, err := h.read(ctx, fsm.Query{Kind: fsm.QueryStats, Spool: q.Spool, Names: q.Queues, Limit: max(1, len(q.Queues))})
 	if err != nil || now.Code != fsm.CodeOK {
-		return history.Answer{}, err
+		return history.Result{}, err
 	}
 	queues := now.Queues[:min(len(now.Queues), len(q.Queues))] // If q names no queues, the read still returns one, so drop it.
 	numbers := make([]uint64, len(queues))
@@ -103,24 +103,24 @@ func (h *historian) local(ctx context.Context, q history.Query) (history.Answer,
 }
 
 // serve responds to a peer's request for this node's history.
-func (h *historian) serve(ctx context.Context, q history.Query) adminAnswer {
+func (h *historian) serve(ctx context.Context, q history.Query) adminResponse {
 	if q.Period > history.Day { // The peer runs a later version, and asks for a period that this version does not support.
-		return adminAnswer{Verdict: adminElsewhere}
+		return adminResponse{Verdict: adminElsewhere}
 	}
 	a, err := h.local(ctx, q)
 	if err != nil {
-		return adminAnswer{Verdict: adminElsewhere}
+		return adminResponse{Verdict: adminElsewhere}
 	}
-	return adminAnswer{Verdict: adminDone, History: &a}
+	return adminResponse{Verdict: adminDone, History: &a}
 }
 
 // History returns the recent statistics of a spool and its queues. A node that started recently
 // asks its peers, and returns the history that reaches back furthest.
-func (n *Node) History(ctx context.Context, q history.Query) (history.Answer, error) {
+func (n *Node) History(ctx context.Context, q history.Query) (history.Result, error) {
 	ctx, cancel := n.withDeadline(ctx)
 	defer cancel()
 	if !n.life.Requests().Enter() {
-		return history.Answer{}, fsm.ErrClosed
+		return history.Result{}, fsm.ErrClosed
 	}
 	defer n.life.Requests().Exit()
 	return n.history.query(ctx, q)

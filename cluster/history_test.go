@@ -17,7 +17,7 @@ func TestHistory(t *testing.T) {
 		makeQueue(t, c.nodes["a"], "orders")
 		makeQueue(t, c.nodes["a"], "bills")
 		c.settled()
-		past := func(n *Node) history.Answer {
+		past := func(n *Node) history.Result {
 			t.Helper()
 			a, err := n.History(within(t), history.Query{Spool: fsm.DefaultSpool, Queues: []string{"orders", "none"}})
 			if err != nil {

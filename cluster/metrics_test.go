@@ -64,7 +64,7 @@ func TestCollectors(t *testing.T) {
 		makeQueue(t, n, "q")
 		mustDo(t, n, keyed("q", "k", "x"))
 		mustDo(t, n, fsm.Command{Op: fsm.OpReceive, Queue: "q"})
-		mustDo(t, n, fsm.Command{Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxMessages: 2}})
+		mustDo(t, n, fsm.Command{Op: fsm.OpSetQuotas, Quotas: fsm.Quotas{MaxMessages: 2}})
 		mustDo(t, n, fsm.Command{Op: fsm.OpCreateQueue, Queue: "held", Patch: fsm.Patch{Set: fsm.FieldPaused, To: fsm.Settings{Paused: true}}})
 		for n.replica.AppliedIndex() < replica.HashEvery {
 			if _, err := n.batcher.CatchUp(); err != nil {

@@ -86,7 +86,7 @@ func TestWhichSendsBesideBulkWorkWakeAPollBeforeTheyAreApplied(t *testing.T) {
 		"a duplicate":      {receiveKey: "r", applied: []fsm.Command{delayed}},
 		"a key in flight":  {receiveKey: "r", inFlight: []fsm.Command{delayed}},
 		"a closed batcher": {receiveKey: "r", closed: true},
-		"a full spool":     {receiveKey: "r", applied: []fsm.Command{{Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxMessages: 1}}, keyed("import", "only", "only")}},
+		"a full spool":     {receiveKey: "r", applied: []fsm.Command{{Op: fsm.OpSetQuotas, Quotas: fsm.Quotas{MaxMessages: 1}}, keyed("import", "only", "only")}},
 	} {
 		for _, node := range []string{"a", "b"} {
 			t.Run(what+" at "+node, func(t *testing.T) {

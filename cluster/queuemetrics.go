@@ -189,11 +189,11 @@ func (s *spoolSample) report(ch series) {
 		name      string
 		used, cap uint64
 	}{
-		{"messages", s.stats.Total, s.Caps.MaxMessages},
-		{"data_bytes", s.stats.DataBytes, s.Caps.MaxDataBytes},
-		{"dedup_keys", s.stats.DedupKeys, s.Caps.MaxDedupKeys},
-		{"queues", s.queues, s.Caps.MaxQueues},
-		{"schedules", s.schedules, s.Caps.MaxSchedules},
+		{"messages", s.stats.Total, s.Quotas.MaxMessages},
+		{"data_bytes", s.stats.DataBytes, s.Quotas.MaxDataBytes},
+		{"dedup_keys", s.stats.DedupKeys, s.Quotas.MaxDedupKeys},
+		{"queues", s.queues, s.Quotas.MaxQueues},
+		{"schedules", s.schedules, s.Quotas.MaxSchedules},
 	} {
 		if of.cap > 0 {
 			ch.gauge(descSpoolUsed, float64(of.used)/float64(of.cap), s.Name, of.name)

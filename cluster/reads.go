@@ -19,7 +19,7 @@ const maxHeavyReads = 8 // limits concurrent expensive queries, each of which ho
 
 // Read runs a linearizable query: it sees every change that was acknowledged before the read
 // began. A read changes nothing, so any error wraps [fsm.ErrNotApplied] or [fsm.ErrClosed].
-func (n *Node) Read(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
+func (n *Node) Read(ctx context.Context, q fsm.Query) (fsm.QueryResult, error) {
 	ctx, cancel := n.withDeadline(ctx)
 	defer cancel()
 	holder := permit.Of(ctx)
@@ -33,17 +33,17 @@ func (n *Node) Read(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
 			return a, err
 		}
 		if err := permit.Renew(ctx); err != nil {
-			return fsm.Answer{}, err
+			return fsm.QueryResult{}, err
 		}
 	}
 }
 
 // readAtLeader runs a query at the leader, and waits for one if necessary.
-func (n *Node) readAtLeader(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
+func (n *Node) readAtLeader(ctx context.Context, q fsm.Query) (fsm.QueryResult, error) {
 	again := raftview.NewBackoff()
 	for begun := time.Now(); ; {
 		if !n.life.Requests().Enter() {
-			return fsm.Answer{}, fsm.ErrClosed
+			return fsm.QueryResult{}, fsm.ErrClosed
 		}
 		changed := n.raft.Changed()
 		a, err := n.readOnce(ctx, q)
@@ -77,53 +77,53 @@ func (n *Node) readFailure(last error) error {
 
 // ReadStale runs a query on this node's own state, which may be stale. It works without a
 // leader.
-func (n *Node) ReadStale(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
+func (n *Node) ReadStale(ctx context.Context, q fsm.Query) (fsm.QueryResult, error) {
 	ctx, cancel := n.withDeadline(ctx)
 	defer cancel()
 	if !n.life.Requests().Enter() {
-		return fsm.Answer{}, fsm.ErrClosed
+		return fsm.QueryResult{}, fsm.ErrClosed
 	}
 	defer n.life.Requests().Exit()
 	if n.Rules() < n.versions.Floor() {
-		return fsm.Answer{}, fsm.ErrNoState
+		return fsm.QueryResult{}, fsm.ErrNoState
 	}
 	return n.readLocal(ctx, q)
 }
 
 // readOnce makes one attempt to run a query at the leader, which may be this node.
-func (n *Node) readOnce(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
+func (n *Node) readOnce(ctx context.Context, q fsm.Query) (fsm.QueryResult, error) {
 	if n.raft.Serving() {
 		if !n.confirmer.Await(ctx) {
-			return fsm.Answer{}, fsm.ErrNoLeader
+			return fsm.QueryResult{}, fsm.ErrNoLeader
 		}
 		return n.readLocal(ctx, q)
 	}
 	l := n.leaderLink()
 	if l == nil {
-		return fsm.Answer{}, fsm.ErrNoLeader
+		return fsm.QueryResult{}, fsm.ErrNoLeader
 	}
 	return readOver(ctx, l, q)
 }
 
 // readOver sends a query over the link to the leader, and waits for the result.
-func readOver(ctx context.Context, l *peer.Link, q fsm.Query) (fsm.Answer, error) {
+func readOver(ctx context.Context, l *peer.Link, q fsm.Query) (fsm.QueryResult, error) {
 	behind := &fsm.BehindError{Nodes: []string{l.Peer.Node()}}
 	if !mesh.SupportsVersion(l, q.Needs()) {
-		return fsm.Answer{}, behind
+		return fsm.QueryResult{}, behind
 	}
 	doc, err := json.Marshal(q)
 	if err != nil {
-		return fsm.Answer{Code: fsm.CodeInvalidCommand}, nil
+		return fsm.QueryResult{Code: fsm.CodeInvalidCommand}, nil
 	}
 	type reply struct {
-		a   fsm.Answer
+		a   fsm.QueryResult
 		err error
 	}
 	ch := make(chan reply, 1)
 	id := l.Request(peer.FrameRead, doc, func(f peer.Frame, err error) bool {
 		r := reply{err: err}
 		if err == nil {
-			r.a, r.err = decodeAnswer(f.Payload)
+			r.a, r.err = decodeQueryResult(f.Payload)
 		}
 		if r.err == errLaterRequest {
 			r.err = behind
@@ -136,7 +136,7 @@ func readOver(ctx context.Context, l *peer.Link, q fsm.Query) (fsm.Answer, error
 		return r.a, r.err
 	case <-ctx.Done():
 		l.Abandon(id)
-		return fsm.Answer{}, propose.Cancelled(ctx)
+		return fsm.QueryResult{}, propose.Cancelled(ctx)
 	}
 }
 
@@ -152,30 +152,30 @@ func (n *Node) slotsFor(q *fsm.Query) chan struct{} {
 }
 
 // readLocal runs a query on this node's state.
-func (n *Node) readLocal(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
+func (n *Node) readLocal(ctx context.Context, q fsm.Query) (fsm.QueryResult, error) {
 	if !q.Light() {
 		slots := n.slotsFor(&q)
 		select {
 		case slots <- struct{}{}:
 			defer func() { <-slots }()
 		case <-ctx.Done():
-			return fsm.Answer{}, propose.Cancelled(ctx)
+			return fsm.QueryResult{}, propose.Cancelled(ctx)
 		}
 		q.Abandoned = func() bool { return ctx.Err() != nil }
 	}
 	a := n.readState(q)
 	if q.Abandoned != nil && q.Abandoned() {
-		return fsm.Answer{}, propose.Cancelled(ctx)
+		return fsm.QueryResult{}, propose.Cancelled(ctx)
 	}
 	if err := n.repair.Load(&a); err != nil {
-		return fsm.Answer{}, err
+		return fsm.QueryResult{}, err
 	}
 	return a, nil
 }
 
 // readState runs a query on this node's state, and adds the numbers of waiting long polls to the
 // statistics. Only a leader knows these numbers.
-func (n *Node) readState(q fsm.Query) fsm.Answer {
+func (n *Node) readState(q fsm.Query) fsm.QueryResult {
 	a := n.replica.Read(q)
 	for i := range a.Queues {
 		a.Queues[i].Stats.WaitingConsumers = uint64(n.waits.Count(q.Spool, a.Queues[i].Name))

@@ -121,12 +121,12 @@ func (s *server) query(f peer.Frame) error {
 		return err
 	}
 	if !known || q.Needs() > fsm.LastVersion {
-		s.Respond(f.ID, peer.FrameAnswer, []byte{answerLater})
+		s.Respond(f.ID, peer.FrameQueryResult, []byte{resultLater})
 		return nil
 	}
 	s.n.confirmer.Confirm(func(leads bool) {
 		if !leads {
-			s.Respond(f.ID, peer.FrameAnswer, nil)
+			s.Respond(f.ID, peer.FrameQueryResult, nil)
 			return
 		}
 		answer := func(ctx context.Context) {
@@ -134,11 +134,11 @@ func (s *server) query(f peer.Frame) error {
 			a := s.n.readState(q)
 			switch {
 			case ctx.Err() != nil:
-				s.Respond(f.ID, peer.FrameAnswer, nil) // The query timed out. The peer treats an empty response as [fsm.ErrNoLeader].
+				s.Respond(f.ID, peer.FrameQueryResult, nil) // The query timed out. The peer treats an empty response as [fsm.ErrNoLeader].
 			case s.n.repair.Load(&a) != nil:
-				s.Respond(f.ID, peer.FrameAnswer, []byte{answerUnread})
+				s.Respond(f.ID, peer.FrameQueryResult, []byte{resultUnread})
 			default:
-				s.Respond(f.ID, peer.FrameAnswer, encodeAnswer(a))
+				s.Respond(f.ID, peer.FrameQueryResult, encodeQueryResult(a))
 			}
 		}
 		switch {
@@ -196,7 +196,7 @@ func (s *server) join(f peer.Frame) error {
 	if err != nil {
 		return err
 	}
-	s.Respond(f.ID, peer.FrameJoinAnswer, answer)
+	s.Respond(f.ID, peer.FrameJoinResponse, answer)
 	return nil
 }
 
@@ -219,18 +219,18 @@ func readRequest(data []byte, to any) (known bool, err error) {
 	return false, json.Unmarshal(data, to)
 }
 
-// answerLater is the response to a forwarded query that this node cannot understand, because the query
+// resultLater is the response to a forwarded query that this node cannot understand, because the query
 // needs a newer version than this node runs.
-const answerLater = 1
+const resultLater = 1
 
-// answerUnread is the response to a query for a message's payload if no reachable node has a good copy.
-const answerUnread = 2
+// resultUnread is the response to a query for a message's payload if no reachable node has a good copy.
+const resultUnread = 2
 
 var errLaterRequest = errors.New("the leader does not know the request")
 
-// encodeAnswer encodes a query's result. The payload follows the JSON document, because JSON
+// encodeQueryResult encodes a query's result. The payload follows the JSON document, because JSON
 // strings cannot hold arbitrary bytes.
-func encodeAnswer(a fsm.Answer) []byte {
+func encodeQueryResult(a fsm.QueryResult) []byte {
 	payload := a.Payload
 	a.Payload = ""
 	doc, err := json.Marshal(a)
@@ -241,14 +241,14 @@ func encodeAnswer(a fsm.Answer) []byte {
 	return append(append(b, doc...), payload...)
 }
 
-func decodeAnswer(data []byte) (a fsm.Answer, err error) {
+func decodeQueryResult(data []byte) (a fsm.QueryResult, err error) {
 	if len(data) == 0 {
 		return a, fsm.ErrNoLeader
 	}
-	if len(data) == 1 && data[0] == answerLater {
+	if len(data) == 1 && data[0] == resultLater {
 		return a, errLaterRequest
 	}
-	if len(data) == 1 && data[0] == answerUnread {
+	if len(data) == 1 && data[0] == resultUnread {
 		return a, repair.ErrUnread
 	}
 	if len(data) < 4 || uint64(len(data)) < 4+uint64(binary.BigEndian.Uint32(data)) {

@@ -230,16 +230,16 @@ func (n *Node) startRaft(exists bool) (*raft.Raft, error) {
 	id := n.identity.Current()
 	conf := n.raftConfig()
 	if !exists && !id.Joining {
-		servers := make([]raft.Server, len(id.Founders))
-		for i, f := range id.Founders {
+		servers := make([]raft.Server, len(id.InitialMembers))
+		for i, f := range id.InitialMembers {
 			servers[i] = raft.Server{ID: raft.ServerID(f), Address: raft.ServerAddress(f)}
 		}
-		if err := n.store.Found(raft.Configuration{Servers: servers}); err != nil {
+		if err := n.store.Bootstrap(raft.Configuration{Servers: servers}); err != nil {
 			return nil, fmt.Errorf("cannot bootstrap the cluster: %w", err)
 		}
 	}
 	if !id.Bootstrapped && !id.Joining {
-		if err := n.identity.Update(func(id *storage.Identity) { id.Bootstrapped, id.Founders = true, nil }); err != nil {
+		if err := n.identity.Update(func(id *storage.Identity) { id.Bootstrapped, id.InitialMembers = true, nil }); err != nil {
 			return nil, err
 		}
 	}

@@ -128,8 +128,8 @@ func reportSubscribers(topics []*topicSample, queues []*queueSample, spools map[
 			}
 		}
 		s := spools[q.spool]
-		report(descSubscriberUsed, "messages", q.stats.Total, s.stats.Total, s.Caps.MaxMessages)
-		report(descSubscriberUsed, "data_bytes", q.stats.DataBytes, s.stats.DataBytes, s.Caps.MaxDataBytes)
+		report(descSubscriberUsed, "messages", q.stats.Total, s.stats.Total, s.Quotas.MaxMessages)
+		report(descSubscriberUsed, "data_bytes", q.stats.DataBytes, s.stats.DataBytes, s.Quotas.MaxDataBytes)
 		report(descSubscriberNode, fsm.OnMemory, q.stats.Total*copyMemoryBytes, 0, uint64(node.Memory))
 		report(descSubscriberNode, fsm.OnDisk, min(q.stats.DataBytes, stored.InMemory+stored.Placed), 0, node.Disk)
 	}

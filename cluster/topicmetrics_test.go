@@ -10,7 +10,7 @@ import (
 func TestTopicMetrics(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		n := newCluster(t, 1, nil).nodes["a"]
-		mustDo(t, n, fsm.Command{Op: fsm.OpUpdateSpool, CapFields: fsm.FieldMaxMessages | fsm.FieldMaxDedupKeys, Caps: fsm.Caps{MaxMessages: 20, MaxDedupKeys: 10}})
+		mustDo(t, n, fsm.Command{Op: fsm.OpUpdateSpool, QuotaFields: fsm.FieldMaxMessages | fsm.FieldMaxDedupKeys, Quotas: fsm.Quotas{MaxMessages: 20, MaxDedupKeys: 10}})
 		mustDo(t, n, fsm.Command{Op: fsm.OpCreateTopic, Topic: "t"})
 		for queue, filter := range map[string]string{"slow": "", "gone": "", "picky": `{"type":["paid"]}`} {
 			makeQueue(t, n, queue)

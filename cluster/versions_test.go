@@ -268,8 +268,8 @@ func TestRequestsOfALaterVersion(t *testing.T) {
 				return true
 			})
 			f := <-answers
-			_, err := decodeAnswer(f.Payload)
-			if a := (adminAnswer{}); typ == peer.FrameRead && err != errLaterRequest || typ == peer.FrameAdmin && (json.Unmarshal(f.Payload, &a) != nil || a.Verdict != adminLater) {
+			_, err := decodeQueryResult(f.Payload)
+			if a := (adminResponse{}); typ == peer.FrameRead && err != errLaterRequest || typ == peer.FrameAdmin && (json.Unmarshal(f.Payload, &a) != nil || a.Verdict != adminLater) {
 				t.Errorf("%s was answered %q", request, f.Payload)
 			}
 		}

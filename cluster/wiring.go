@@ -138,7 +138,7 @@ func (n *Node) wireBackground() {
 	})
 	n.leader = leadership.New(leadership.Config{
 		Raft: n.raft, Identity: n.identity, Mesh: n.mesh, Replica: n.replica, Batcher: n.batcher, Waits: n.waits, Clock: n.clock,
-		Versions: n.versions, Disk: n.disk, Tasks: tasks, Log: n.log, Caps: n.cfg.Caps,
+		Versions: n.versions, Disk: n.disk, Tasks: tasks, Log: n.log, Quotas: n.cfg.Quotas,
 		RequestElection: func(id member.ID) error { return n.transport.RequestElection(id) },
 		SuspendRaft:     func(suspended bool) { n.transport.Suspend(suspended) },
 	})

@@ -160,9 +160,9 @@ func drawRequest(t *rapid.T, leases []fsm.Token) (commands []fsm.Command) {
 		c = rapid.SampledFrom([]fsm.Command{
 			{Op: fsm.OpDeleteQueue, Spool: c.Spool, Queue: c.Queue, Drain: true},
 			{Op: fsm.OpSend, Spool: c.Spool, Topic: "q"},
-			{Op: fsm.OpSetCaps, Spool: c.Spool, Caps: fsm.Caps{MaxMessages: 40, MaxDedupKeys: 30}},
-			{Op: fsm.OpSetCaps, Spool: c.Spool, Suspended: true},
-			{Op: fsm.OpSetCaps, Spool: c.Spool},
+			{Op: fsm.OpSetQuotas, Spool: c.Spool, Quotas: fsm.Quotas{MaxMessages: 40, MaxDedupKeys: 30}},
+			{Op: fsm.OpSetQuotas, Spool: c.Spool, Suspended: true},
+			{Op: fsm.OpSetQuotas, Spool: c.Spool},
 		}).Draw(t, "command")
 	default:
 		settings := fsm.DefaultSettings()

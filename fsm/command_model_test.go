@@ -156,7 +156,7 @@ func (a *author) plainCommand(t *rapid.T) fsm.Command {
 	}
 	state := a.preview.Read(fsm.Query{Kind: fsm.QueryQueues, Spool: c.Spool, Limit: 1}).Code
 	if state == fsm.CodeSpoolSuspended && oneOf(t, "resume", true, false) {
-		c.Op = fsm.OpSetCaps
+		c.Op = fsm.OpSetQuotas
 		return c
 	}
 	if seldom(t, "adopt", 60) {
@@ -179,8 +179,8 @@ func (a *author) plainCommand(t *rapid.T) fsm.Command {
 	switch c.Op {
 	case fsm.OpInit:
 		return fsm.Command{Op: fsm.OpInit, ClusterID: "another", Secret: fsm.Secret{9}}
-	case fsm.OpSetCaps:
-		c.Caps, c.Suspended = a.caps(t), seldom(t, "suspend", 10)
+	case fsm.OpSetQuotas:
+		c.Quotas, c.Suspended = a.quotas(t), seldom(t, "suspend", 10)
 		return c
 	case fsm.OpCreateQueue, fsm.OpUpdateQueue:
 		c.Patch = patch(t)
@@ -222,10 +222,10 @@ func (a *author) plainCommand(t *rapid.T) fsm.Command {
 func (a *author) spoolCommand(t *rapid.T, c fsm.Command) fsm.Command {
 	c.Op = oneOf(t, "spool op", fsm.OpCreateSpool, fsm.OpCreateSpool, fsm.OpUpdateSpool, fsm.OpDeleteSpool)
 	if c.Op != fsm.OpDeleteSpool {
-		c.Caps, c.Suspended = a.caps(t), seldom(t, "suspend", 10)
+		c.Quotas, c.Suspended = a.quotas(t), seldom(t, "suspend", 10)
 	}
 	if c.Op == fsm.OpUpdateSpool {
-		c.CapFields = fsm.CapField(rapid.IntRange(0, 64).Draw(t, "cap fields"))
+		c.QuotaFields = fsm.QuotaField(rapid.IntRange(0, 64).Draw(t, "cap fields"))
 	}
 	if seldom(t, "odd name", 20) {
 		c.Spool = oneOf(t, "odd", "", "no spaces")
@@ -241,7 +241,7 @@ func (a *author) op(t *rapid.T) fsm.Op {
 		fsm.OpReceive, fsm.OpReceive, fsm.OpReceive, fsm.OpReceive,
 		fsm.OpCreateQueue, fsm.OpCreateQueue, fsm.OpUpdateQueue, fsm.OpUpdateQueue, fsm.OpUpdateQueue, fsm.OpDeleteQueue,
 		fsm.OpAck, fsm.OpNack, fsm.OpNack, fsm.OpNack, fsm.OpRelease, fsm.OpFail, fsm.OpDiscard, fsm.OpRenew, fsm.OpRenew,
-		fsm.OpRecover, fsm.OpRecover, fsm.OpRecover, fsm.OpAckAndSend, fsm.OpAckAndSend, fsm.OpSetCaps, fsm.OpSetCaps, fsm.OpInit,
+		fsm.OpRecover, fsm.OpRecover, fsm.OpRecover, fsm.OpAckAndSend, fsm.OpAckAndSend, fsm.OpSetQuotas, fsm.OpSetQuotas, fsm.OpInit,
 	)
 	if seldom(t, "regardless", 6) {
 		return op
@@ -293,13 +293,13 @@ func delay(t *rapid.T) uint32 {
 	return oneOf[uint32](t, "delay", 0, 0, 0, 1, 2, 61)
 }
 
-// caps draws quotas. Most of them are either unlimited or close to the current usage.
-func (a *author) caps(t *rapid.T) fsm.Caps {
+// quotas draws quotas. Most of them are either unlimited or close to the current usage.
+func (a *author) quotas(t *rapid.T) fsm.Quotas {
 	sum := a.sum()
 	near := func(label string, used uint64) uint64 {
 		return oneOf(t, label, 0, 0, used, used+1, used+2)
 	}
-	return fsm.Caps{
+	return fsm.Quotas{
 		MaxMessages:         near("maxMessages", sum.Total),
 		MaxDataBytes:        near("maxDataBytes", sum.DataBytes),
 		MaxDedupKeys:        near("maxDedupKeys", sum.DedupKeys),

@@ -160,10 +160,10 @@ func (c *Command) options() optionSet {
 		return optRepeatable.when(c.Repeatable && c.Token.Sort == Lease) | optLate.when(c.Op == OpAck && c.Late)
 	case OpNack, OpFail:
 		return optRepeatable.when(c.Repeatable) | optReason.when(c.Reason != "") | optDelay.when(c.Op == OpNack && c.HasDelay)
-	case OpSetCaps, OpCreateSpool:
-		return optMaxSchedules.when(c.Caps.MaxSchedules > 0)
+	case OpSetQuotas, OpCreateSpool:
+		return optMaxSchedules.when(c.Quotas.MaxSchedules > 0)
 	case OpUpdateSpool:
-		return optMaxSchedules.when(c.Caps.MaxSchedules > 0 || c.CapFields&FieldMaxSchedules != 0)
+		return optMaxSchedules.when(c.Quotas.MaxSchedules > 0 || c.QuotaFields&FieldMaxSchedules != 0)
 	case OpSettleClaim:
 		return optSettledAs.when(c.SettledAs != Owner{})
 	case OpRecover:

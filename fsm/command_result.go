@@ -33,7 +33,7 @@ const (
 	CodeStaleToken     Code = 20
 	CodeInvalidToken   Code = 21
 	CodeRateLimited    Code = 22 // RetryAfterMs is set
-	CodeSpoolFull      Code = 23 // Cap and Max are set
+	CodeSpoolFull      Code = 23 // Quota and Max are set
 	CodeRetentionLimit Code = 24 // Max is set
 	CodeQueueLimit     Code = 25 // Max is set
 	CodeInvalidCommand Code = 26 // a field is out of bounds; handlers normally reject this before they propose
@@ -90,22 +90,22 @@ const (
 // Changed reports whether the command changed anything. It is false for a duplicate.
 func (c Code) Changed() bool { return c == CodeOK }
 
-// CapKind identifies a quota of a spool, for [CodeSpoolFull] and [CodeDocumentLimit].
-type CapKind uint8
+// QuotaKind identifies a quota of a spool, for [CodeSpoolFull] and [CodeDocumentLimit].
+type QuotaKind uint8
 
 // The quotas that a send or a new schedule can exceed.
 const (
-	CapMessages  CapKind = 1
-	CapDataBytes CapKind = 2
-	CapDedupKeys CapKind = 3
-	CapSchedules CapKind = 4
+	QuotaMessages  QuotaKind = 1
+	QuotaDataBytes QuotaKind = 2
+	QuotaDedupKeys QuotaKind = 3
+	QuotaSchedules QuotaKind = 4
 )
 
 // Result is the machine's response to one command. Only the fields that apply to the command
 // and the code are set.
 type Result struct {
 	Code             Code
-	Cap              CapKind
+	Quota            QuotaKind
 	Stored           bool      // for CodeStaleToken: the message is still in its queue; set from log version [DeliveryOptions] on
 	Collision        bool      // the send was stored although its key was in use, because it is a different message and not a retry; see [Command.Attempt]
 	Ungrouped        bool      // the send was stored in a coalescing queue, but has no group

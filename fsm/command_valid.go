@@ -47,7 +47,7 @@ func (c *Command) valid() bool {
 		c.Op == OpPutDocument && len(c.Payload) > MaxDocumentBytes,
 		(c.Op == OpUpdateQueue || c.Op == OpUpdateThisQueue) && c.Patch.Set == 0 && options&optMetadata == 0,
 		c.Op == OpCreateSpool && !ValidName(c.Spool),
-		c.Op == OpUpdateSpool && (c.CapFields == 0 || c.CapFields&^allCapFields != 0),
+		c.Op == OpUpdateSpool && (c.QuotaFields == 0 || c.QuotaFields&^allQuotaFields != 0),
 		c.Op == OpDeleteSpool && c.Spool == DefaultSpool,
 		len(c.UID) > maxUIDBytes:
 		return false

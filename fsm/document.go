@@ -143,7 +143,7 @@ func (m *Machine) Revision() uint64 { return m.revision }
 
 // readDocuments serves a query for one configuration document, or for a page of them. In a page of channel
 // documents, each document comes with statistics about the channel's deduplication keys.
-func (m *Machine) readDocuments(q *Query, a *Answer) {
+func (m *Machine) readDocuments(q *Query, a *QueryResult) {
 	a.Revision = m.revision
 	if q.Kind == QueryDocument {
 		d, ok := m.document(q.Document, q.Name)

@@ -125,7 +125,7 @@ func (m *Machine) withHolder(r Result, ch *channel, c *Command) Result {
 }
 
 // readClaim serves [QueryClaim].
-func (m *Machine) readClaim(nowMs int64, q *Query, a *Answer) {
+func (m *Machine) readClaim(nowMs int64, q *Query, a *QueryResult) {
 	ch, ok := m.channels.Get(q.Name)
 	if !ok {
 		a.Code = CodeDocumentNotFound

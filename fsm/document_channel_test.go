@@ -201,10 +201,10 @@ func TestAClaimAndSendThatIsRefusedAppendsAndClaimsNothing(t *testing.T) {
 		"settled":    {func(r *rig) { r.ok(by(bob, fsm.OpClaimAndSend)) }, fsm.CodeDuplicate, false},
 		"queue gone": {func(r *rig) { r.ok(fsm.Command{Op: fsm.OpDeleteQueue, Queue: "q"}) }, fsm.CodeQueueNotFound, true},
 		"spool full": {func(r *rig) {
-			r.ok(fsm.Command{Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxDataBytes: 1}})
+			r.ok(fsm.Command{Op: fsm.OpSetQuotas, Quotas: fsm.Quotas{MaxDataBytes: 1}})
 			r.ok(send("q", "x"))
 		}, fsm.CodeSpoolFull, true},
-		"suspended":    {func(r *rig) { r.ok(fsm.Command{Op: fsm.OpSetCaps, Suspended: true}) }, fsm.CodeSpoolSuspended, true},
+		"suspended":    {func(r *rig) { r.ok(fsm.Command{Op: fsm.OpSetQuotas, Suspended: true}) }, fsm.CodeSpoolSuspended, true},
 		"channel gone": {func(r *rig) { r.ok(remove("in")) }, fsm.CodeDocumentNotFound, false},
 	} {
 		t.Run(name, func(t *testing.T) {

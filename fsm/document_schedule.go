@@ -106,8 +106,8 @@ func (m *Machine) admitSchedule(id string) Result {
 	switch sp := m.spoolOfSchedule(id); {
 	case sp == nil && m.rules >= WholeSpools:
 		return Result{Code: CodeSpoolNotFound}
-	case sp != nil && !within(sp.caps.MaxSchedules, m.schedules.countIn(sp)+1):
-		return Result{Code: CodeDocumentLimit, Cap: CapSchedules, Max: sp.caps.MaxSchedules}
+	case sp != nil && !within(sp.quotas.MaxSchedules, m.schedules.countIn(sp)+1):
+		return Result{Code: CodeDocumentLimit, Quota: QuotaSchedules, Max: sp.quotas.MaxSchedules}
 	case m.schedules.byID.Len() >= m.maxSchedules():
 		return Result{Code: CodeDocumentLimit, Max: uint64(m.maxSchedules())}
 	}

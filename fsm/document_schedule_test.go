@@ -18,7 +18,7 @@ func TestSchedulesMatchTheModel(t *testing.T) {
 		apply := func(c fsm.Command) {
 			b := fsm.Batch{NowMs: nowMs, Commands: []fsm.Command{c}}
 			got, want := m.Apply(m.AppliedIndex()+1, b)[0], reference.Apply(b)[0]
-			if got.Code != want.Code || got.ID != want.ID || got.Version != want.Version || got.Cap != want.Cap || got.Max != want.Max || !reflect.DeepEqual(got.Spool, want.Spool) {
+			if got.Code != want.Code || got.ID != want.ID || got.Version != want.Version || got.Quota != want.Quota || got.Max != want.Max || !reflect.DeepEqual(got.Spool, want.Spool) {
 				rt.Fatalf("%s: got %+v, want %+v", show(c), got, want)
 			}
 			for _, kind := range []fsm.DocumentKind{fsm.ChannelDocument, fsm.ScheduleDocument} {
@@ -60,8 +60,8 @@ func TestSchedulesMatchTheModel(t *testing.T) {
 				c.Spool, c.Queue, c.Generation, c.Offset = fsm.DefaultSpool, "q", c.Version, uint64(nowMs/1000+oneOf[int64](rt, "tick", 0, -1, 1))
 			case fsm.OpCreateSpool, fsm.OpUpdateSpool, fsm.OpDeleteSpool:
 				c.Spool = "other"
-				c.CapFields = fsm.FieldMaxSchedules
-				c.Caps.MaxSchedules = oneOf[uint64](rt, "quota", 0, 1, 2)
+				c.QuotaFields = fsm.FieldMaxSchedules
+				c.Quotas.MaxSchedules = oneOf[uint64](rt, "quota", 0, 1, 2)
 			}
 			apply(c)
 		}

@@ -109,7 +109,7 @@ type Job struct {
 	Leased, Blocker uint64 `json:",omitempty"`
 	// Credit is the content of the token bucket that enforces PerSecond, in thousandths of a message.
 	// CreditAtMs is the time at which the bucket had that content, which is that of the job's last turn. Credit,
-	// CreditAtMs and Through are zero in an [Answer].
+	// CreditAtMs and Through are zero in an [QueryResult].
 	Credit     uint64 `json:",omitempty"`
 	CreditAtMs int64  `json:",omitempty"`
 }
@@ -380,7 +380,7 @@ func (q *queue) point(nowMs int64) Point {
 }
 
 // readJobs serves QueryJobs. It returns all jobs of a queue, or only the job whose id is query.Name.
-func (m *Machine) readJobs(nowMs int64, query *Query, a *Answer) {
+func (m *Machine) readJobs(nowMs int64, query *Query, a *QueryResult) {
 	q, ok := m.peek(query.Spool, query.Queue, nowMs)
 	if !ok {
 		a.Code = CodeQueueNotFound

@@ -32,7 +32,7 @@ func TestADeadLetterSaysWhereAndWhyItFailed(t *testing.T) {
 	r.nowMs += 1_000
 	first := r.ok(recv("q"))
 	r.ok(because(withLease(fsm.OpNack, first), "timeout"))
-	r.ok(fsm.Command{Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxMessages: 1}}) // Moves are exempt from quotas.
+	r.ok(fsm.Command{Op: fsm.OpSetQuotas, Quotas: fsm.Quotas{MaxMessages: 1}}) // Moves are exempt from quotas.
 	r.lead()
 	want := fsm.Origin{Queue: "q", FailedAtMs: r.nowMs, Failure: fsm.FailedByNack, Reason: "timeout", ID: first.ID, CreatedAtMs: startMs}
 	want.DeadLettered, want.Receives, want.FirstReceivedAtMs = true, 1, r.nowMs

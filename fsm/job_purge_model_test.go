@@ -23,7 +23,7 @@ func (r *purgeTrial) messages(queue string) []fsm.MessageInfo {
 	return image.Read(fsm.Query{Kind: fsm.QueryMessages, Spool: fsm.DefaultSpool, Queue: queue, Limit: 1_000}).Messages
 }
 
-func (r *purgeTrial) inspect(x fsm.MessageInfo) fsm.Answer {
+func (r *purgeTrial) inspect(x fsm.MessageInfo) fsm.QueryResult {
 	image := r.main.m.ImageAt(r.model.NowMs())
 	got := image.Read(fsm.Query{Kind: fsm.QueryInspect, Spool: fsm.DefaultSpool, Token: handleOfListed(x)})
 	if err := got.Load(); err != nil {

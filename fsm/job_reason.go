@@ -94,7 +94,7 @@ type Reasons struct {
 }
 
 // readReasons serves QueryReasons.
-func (m *Machine) readReasons(nowMs int64, query *Query, a *Answer) {
+func (m *Machine) readReasons(nowMs int64, query *Query, a *QueryResult) {
 	q, ok := m.peek(query.Spool, query.Queue, nowMs)
 	switch {
 	case !ok:

@@ -197,11 +197,11 @@ func TestJobsEnd(t *testing.T) {
 	r.want(fsm.CodeJobNotFound, fsm.Command{Op: fsm.OpStopJob, Queue: "q", Name: "x"})
 
 	r.ok(job("late", fsm.ActionDiscard, fsm.AnyState, ""))
-	r.ok(fsm.Command{Op: fsm.OpSetCaps, Suspended: true})
+	r.ok(fsm.Command{Op: fsm.OpSetQuotas, Suspended: true})
 	if c, _, ok := fsm.NextWork(r.m, 0); ok {
 		t.Errorf("in a suspended spool there is %+v to do", c)
 	}
-	r.ok(fsm.Command{Op: fsm.OpSetCaps})
+	r.ok(fsm.Command{Op: fsm.OpSetQuotas})
 	r.ok(fsm.Command{Op: fsm.OpDeleteQueue, Queue: "q"})
 	r.create("q", nil)
 	r.ok(send("q", "of another queue"))

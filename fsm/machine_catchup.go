@@ -30,14 +30,14 @@ func (m *Machine) catchUpFor(c *Command) bool {
 		return true
 	}
 	switch q, ok := m.peek(sp.name, c.Queue, m.nowMs); c.Op {
-	case OpSetCaps:
-		return m.catchUpSpool(sp, whenNoneIsLeft) || m.raisesLimitAtOnce(sp, c.Caps.MaxRetentionSeconds)
+	case OpSetQuotas:
+		return m.catchUpSpool(sp, whenNoneIsLeft) || m.raisesLimitAtOnce(sp, c.Quotas.MaxRetentionSeconds)
 	case OpUpdateSpool:
-		return m.catchUpSpool(sp, whenNoneIsLeft) || m.raisesLimitAtOnce(sp, c.changeOf(sp.caps).MaxRetentionSeconds)
+		return m.catchUpSpool(sp, whenNoneIsLeft) || m.raisesLimitAtOnce(sp, c.changeOf(sp.quotas).MaxRetentionSeconds)
 	case OpDeleteSpool:
 		return m.catchUpSpool(sp, whenNoneIsLeft)
 	case OpCreateQueue:
-		return m.catchUpSpool(sp, func(sp *spool) bool { return within(sp.caps.MaxQueues, uint64(sp.queues.Len())+1) })
+		return m.catchUpSpool(sp, func(sp *spool) bool { return within(sp.quotas.MaxQueues, uint64(sp.queues.Len())+1) })
 	case OpUpdateQueue, OpUpdateThisQueue:
 		if !ok {
 			return true
@@ -51,7 +51,7 @@ func (m *Machine) catchUpFor(c *Command) bool {
 	case OpRecover:
 		return m.finishRestart(c.Token.Queue)
 	case OpSend, OpSendInOrder, OpSendMany, OpAckAndSend, OpClaimAndSend, OpMarkAndSend:
-		return sp.caps == Caps{} || m.catchUpSpool(sp, m.mostUsageOf(c).fitsInto)
+		return sp.quotas == Quotas{} || m.catchUpSpool(sp, m.mostUsageOf(c).fitsInto)
 	}
 	return true
 }
@@ -148,8 +148,8 @@ func (m *Machine) mostUsageOf(c *Command) (most usage) {
 // fitsInto reports whether the spool's quotas have room for u. An amount of 0 always fits.
 func (u usage) fitsInto(sp *spool) bool {
 	fits := func(limit, used, more uint64) bool { return more == 0 || within(limit, used+more) }
-	return fits(sp.caps.MaxMessages, sp.messages, u.messages) && fits(sp.caps.MaxDataBytes, sp.dataBytes, u.dataBytes) &&
-		fits(sp.caps.MaxDedupKeys, sp.keys, u.keys)
+	return fits(sp.quotas.MaxMessages, sp.messages, u.messages) && fits(sp.quotas.MaxDataBytes, sp.dataBytes, u.dataBytes) &&
+		fits(sp.quotas.MaxDedupKeys, sp.keys, u.keys)
 }
 
 // within reports whether an amount keeps to a quota, where 0 means no limit.

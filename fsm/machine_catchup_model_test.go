@@ -52,7 +52,7 @@ func newOverlap(t *rapid.T) *overlap {
 	o.do(t,
 		fsm.AdoptRules(oneOf(t, "rules", fsm.LastVersion, fsm.BoundedWork-1, fsm.LastVersion), false),
 		fsm.Command{Op: fsm.OpCreateQueue, Queue: "b", Patch: fsm.Patch{Set: fsm.FieldLeaseTimeout, To: fsm.Settings{LeaseTimeoutSeconds: 3600}}},
-		fsm.Command{Op: fsm.OpCreateSpool, Spool: "other", Caps: fsm.Caps{MaxRetentionSeconds: 60}},
+		fsm.Command{Op: fsm.OpCreateSpool, Spool: "other", Quotas: fsm.Quotas{MaxRetentionSeconds: 60}},
 		fsm.Command{Op: fsm.OpCreateQueue, Spool: "other", Queue: "a"},
 		fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.ChannelDocument, Name: "in"},
 		fsm.Command{Op: fsm.OpMoveMark, Name: "in"},
@@ -106,9 +106,9 @@ func retainFor(op fsm.Op, seconds uint32) fsm.Command {
 }
 
 func limitRetention(op fsm.Op, seconds uint32) fsm.Command {
-	c := fsm.Command{Op: op, Caps: fsm.Caps{MaxRetentionSeconds: seconds}}
+	c := fsm.Command{Op: op, Quotas: fsm.Quotas{MaxRetentionSeconds: seconds}}
 	if op == fsm.OpUpdateSpool {
-		c.CapFields = fsm.FieldMaxRetention
+		c.QuotaFields = fsm.FieldMaxRetention
 	}
 	return c
 }
@@ -119,7 +119,7 @@ func (o *overlap) spool() fsm.SpoolInfo {
 
 // pileUp stores claims, and groups whose first messages have failed. Then it sets quotas, and lets time pass.
 func (o *overlap) pileUp(t *rapid.T) {
-	o.do(t, fsm.Command{Op: fsm.OpSetCaps}, retainFor(fsm.OpUpdateQueue, oneOf[uint32](t, "retention", 60, 120)))
+	o.do(t, fsm.Command{Op: fsm.OpSetQuotas}, retainFor(fsm.OpUpdateQueue, oneOf[uint32](t, "retention", 60, 120)))
 	for i := range rapid.IntRange(15, 24).Draw(t, "messages") {
 		send := o.keyedSend("x")
 		send.Envelope = envelope(fmt.Sprint("g", i%3), nil)
@@ -131,10 +131,10 @@ func (o *overlap) pileUp(t *rapid.T) {
 	leased := o.do(t, fsm.Command{Op: fsm.OpSend, Queue: "b"}, fsm.Command{Op: fsm.OpReceive, Queue: "b"})[1]
 	o.lease = fsm.Token{Sort: fsm.Lease, Queue: leased.ID.Queue, Message: leased.ID.Message, Moves: leased.Moves}
 
-	roomForOne := fsm.Caps{MaxDataBytes: o.spool().DataBytes + uint64(len(largePayload))}
-	caps := oneOf(t, "quota", roomForOne, fsm.Caps{MaxMessages: 1}, fsm.Caps{MaxDedupKeys: 1}, fsm.Caps{}, fsm.Caps{MaxMessages: 1_000})
-	caps.MaxQueues, caps.MaxRetentionSeconds = oneOf[uint64](t, "queues", 1, 0), oneOf[uint32](t, "retention limit", 0, 60, 600)
-	o.do(t, fsm.Command{Op: fsm.OpSetCaps, Caps: caps})
+	roomForOne := fsm.Quotas{MaxDataBytes: o.spool().DataBytes + uint64(len(largePayload))}
+	quotas := oneOf(t, "quota", roomForOne, fsm.Quotas{MaxMessages: 1}, fsm.Quotas{MaxDedupKeys: 1}, fsm.Quotas{}, fsm.Quotas{MaxMessages: 1_000})
+	quotas.MaxQueues, quotas.MaxRetentionSeconds = oneOf[uint64](t, "queues", 1, 0), oneOf[uint32](t, "retention limit", 0, 60, 600)
+	o.do(t, fsm.Command{Op: fsm.OpSetQuotas, Quotas: quotas})
 	o.apply(t, fsm.Batch{NowMs: o.model.NowMs() + oneOf[int64](t, "pause", 30_000, 130_000, 5_000, 61_000)})
 }
 
@@ -147,7 +147,7 @@ func (o *overlap) entries(t *rapid.T) [][]fsm.Command {
 		{limitRetention(fsm.OpUpdateSpool, seconds)},
 		{fsm.AdoptRules(fsm.LastVersion, false)},
 		{retainFor(fsm.OpUpdateThisQueue, seconds)},
-		{limitRetention(fsm.OpSetCaps, seconds)},
+		{limitRetention(fsm.OpSetQuotas, seconds)},
 		{{Op: fsm.OpPurge, Queue: "a"}},
 		{{Op: fsm.OpCreateQueue, Queue: "c:1"}},
 		{{Op: fsm.OpDeleteSpool, Spool: "other"}},
@@ -208,7 +208,7 @@ func (o *overlap) checkBounded(t *rapid.T, entry []fsm.Command, overdue int) {
 
 // checkPrompt gives a copy of the machine some commands that depend on no unfinished work.
 func (o *overlap) checkPrompt(t *rapid.T) {
-	caps := o.spool().Caps
+	quotas := o.spool().Quotas
 	commands := []fsm.Command{
 		{Op: fsm.OpUpdateQueue, Queue: "a", Patch: fsm.Patch{Set: fsm.FieldMaxRetries}},
 		{Op: fsm.OpUpdateQueue, Queue: "missing"},
@@ -218,10 +218,10 @@ func (o *overlap) checkPrompt(t *rapid.T) {
 		fsm.AdoptRules(o.main.m.Rules(), false),
 		o.claim(fsm.OpClaim, 1_000),
 	}
-	if caps.MaxQueues == 0 {
+	if quotas.MaxQueues == 0 {
 		commands = append(commands, fsm.Command{Op: fsm.OpCreateQueue, Queue: "c:1"})
 	}
-	if caps.MaxMessages != 1 {
+	if quotas.MaxMessages != 1 {
 		commands = append(commands, fsm.Command{Op: fsm.OpSend, Queue: "a"})
 	}
 	if !fsm.HasRaise(o.main.m) {
@@ -233,8 +233,8 @@ func (o *overlap) checkPrompt(t *rapid.T) {
 		if o.main.m.Rules() >= fsm.NoRetention {
 			raises = append(raises, retainFor(fsm.OpUpdateQueue, 0))
 		}
-		if caps.MaxRetentionSeconds != 0 {
-			raises = append(raises, limitRetention(fsm.OpSetCaps, 0), limitRetention(fsm.OpUpdateSpool, 0))
+		if quotas.MaxRetentionSeconds != 0 {
+			raises = append(raises, limitRetention(fsm.OpSetQuotas, 0), limitRetention(fsm.OpUpdateSpool, 0))
 		}
 		commands = append(commands, oneOf(t, "raise", raises...))
 	}

@@ -491,7 +491,7 @@ func (a *auditor) command() fsm.Command {
 		if c.AsOf = (fsm.Point{}); len(a.counts) > 0 {
 			c.AsOf = a.counts[len(a.counts)-1-rapid.IntRange(0, len(a.counts)-1).Draw(a.T, "count")].queues[c.Queue].Stats.AsOf
 		}
-	case c.Op == fsm.OpDeleteQueue, c.Op == fsm.OpSetCaps, c.Op >= fsm.OpPutDocument && c.Op <= fsm.OpMarkAndSend:
+	case c.Op == fsm.OpDeleteQueue, c.Op == fsm.OpSetQuotas, c.Op >= fsm.OpPutDocument && c.Op <= fsm.OpMarkAndSend:
 		return a.command()
 	}
 	if c.Patch.Set &^= fsm.FieldRetention; c.Spool != fsm.DefaultSpool {

@@ -54,8 +54,8 @@ func TestALargeQueueIsRemovedAtOnce(t *testing.T) {
 	r.ok(send("other", "before"))
 	fillLarge(r, "large", 0)
 	image := r.m.Image()
-	caps := fsm.Caps{MaxMessages: 3, MaxDedupKeys: 1, MaxDataBytes: 100}
-	r.ok(fsm.Command{Op: fsm.OpSetCaps, Caps: caps})
+	quotas := fsm.Quotas{MaxMessages: 3, MaxDedupKeys: 1, MaxDataBytes: 100}
+	r.ok(fsm.Command{Op: fsm.OpSetQuotas, Quotas: quotas})
 	r.want(fsm.CodeSpoolFull, send("other", "no room"))
 	r.ok(fsm.Command{Op: fsm.OpDeleteQueue, Queue: "large"})
 	r.ok(send("other", "after"))

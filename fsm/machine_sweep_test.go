@@ -13,7 +13,7 @@ func TestOneCommandAfterAnOutage(t *testing.T) {
 	r := newRig(t)
 	r.ok(fsm.AdoptRules(fsm.SparingSweeps, false))
 	r.create("q", func(s *fsm.Settings) { s.DedupWindowSeconds, s.RetentionSeconds = 60, 60 })
-	r.ok(fsm.Command{Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxMessages: n}})
+	r.ok(fsm.Command{Op: fsm.OpSetQuotas, Quotas: fsm.Quotas{MaxMessages: n}})
 	for i := range n {
 		r.ok(keyedSend("q", string(rune(i))))
 	}
@@ -38,7 +38,7 @@ func TestOneCommandAfterAnOutage(t *testing.T) {
 		t.Errorf("its repeat names %v, want %v", dup.ID, again.ID)
 	}
 
-	r.ok(fsm.Command{Op: fsm.OpSetCaps})
+	r.ok(fsm.Command{Op: fsm.OpSetQuotas})
 	fsm.SetSweepLimit(r.m, 3*n)
 	r.ok(fsm.AdoptRules(fsm.SparingSweeps, false))
 	if messages, keys := left(); messages != 1 || keys != 1 {

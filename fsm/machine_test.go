@@ -21,7 +21,7 @@ func TestLogTimeNeverGoesBack(t *testing.T) {
 // same as if each command had its own entry.
 func TestAnEntryIsLikeItsCommands(t *testing.T) {
 	commands := []fsm.Command{
-		{Op: fsm.OpSetCaps, Spool: "default", Caps: fsm.Caps{MaxMessages: 5}},
+		{Op: fsm.OpSetQuotas, Spool: "default", Quotas: fsm.Quotas{MaxMessages: 5}},
 		{Op: fsm.OpCreateQueue, Spool: "default", Queue: "other"},
 		keyed(1, "x"), keyed(2, "x"), keyed(1, "x"),
 		{Op: fsm.OpReceiveMany, Spool: "default", Queue: "q", Count: 2, MaxBytes: 100},
@@ -29,7 +29,7 @@ func TestAnEntryIsLikeItsCommands(t *testing.T) {
 		keyed(4, "x"), // This send is rejected, because MaxMessages is reached until the ack below.
 		{Op: fsm.OpAck, Spool: "default", Token: fsm.Token{Sort: fsm.Lease, Queue: 1, Message: 1, Moves: 1}},
 		keyed(4, "x"), keyed(5, "x"),
-		{Op: fsm.OpSetCaps, Spool: "default", Caps: fsm.Caps{MaxMessages: 7}},
+		{Op: fsm.OpSetQuotas, Spool: "default", Quotas: fsm.Quotas{MaxMessages: 7}},
 		keyed(5, "x"), {Op: fsm.OpSend, Spool: "default", Queue: "other"}, // A send defers updating the machine's sums for its queue. The switch to "other" must complete that update for "q", because no later command uses "q".
 	}
 	together, apart := started(t), started(t)

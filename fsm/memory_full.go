@@ -26,7 +26,7 @@ const keysOf = " with the deduplication keys of the "
 // reuses [CodeSpoolFull], because a node of an earlier version may have to forward the result, and would
 // not know a new code.
 func (f *FullNode) Refusal() Result {
-	r := Result{Code: CodeSpoolFull, Cap: CapDataBytes, Payload: f.On + " " + f.Name}
+	r := Result{Code: CodeSpoolFull, Quota: QuotaDataBytes, Payload: f.On + " " + f.Name}
 	if f.KeysOf != "" {
 		r.Payload += keysOf + f.KeysOf
 	}

@@ -94,7 +94,7 @@ func TestAFullNodeIsNamedInForwardedResults(t *testing.T) {
 	if err != nil || got[0].FullNode() == nil || *got[0].FullNode() != want {
 		t.Errorf("%+v, %v", got, err)
 	}
-	if r := (fsm.Result{Code: fsm.CodeSpoolFull, Cap: fsm.CapMessages, Max: 7}); r.FullNode() != nil {
+	if r := (fsm.Result{Code: fsm.CodeSpoolFull, Quota: fsm.QuotaMessages, Max: 7}); r.FullNode() != nil {
 		t.Error("a spool at its cap is taken for a full node")
 	}
 }

@@ -39,13 +39,13 @@ func TestAnUpgradeChangesOnlyTheRetentionOfNewQueues(t *testing.T) {
 func TestASpoolsLimitAppliesToAQueueWithoutRetention(t *testing.T) {
 	r := newRig(t)
 	r.ok(fsm.AdoptRules(fsm.LastVersion, true))
-	r.ok(limitRetention(fsm.OpSetCaps, 600))
+	r.ok(limitRetention(fsm.OpSetQuotas, 600))
 	created := r.ok(fsm.Command{Op: fsm.OpCreateQueue, Queue: "q", Patch: fsm.Patch{Set: fsm.FieldRetention}})
 	r.ok(send("q", "expires"))
 	r.pass(300)
 	r.ok(send("q", "stays"))
 	r.pass(300)
-	r.ok(limitRetention(fsm.OpSetCaps, 0))
+	r.ok(limitRetention(fsm.OpSetQuotas, 0))
 	r.pass(yearSeconds)
 	if got := r.ok(recv("q")).Payload; got != "stays" || created.Queue.EffectiveRetentionSeconds != 600 {
 		t.Errorf("the queue %+v delivers %q", created.Queue, got)

@@ -51,7 +51,7 @@ func (q *queue) raisesAtOnce(next Settings) bool {
 
 // raisesLimitAtOnce is like [queue.raisesAtOnce] for a spool's limit on retention.
 func (m *Machine) raisesLimitAtOnce(sp *spool, limit uint32) bool {
-	if raises := spanMs(limit) > spanMs(sp.caps.MaxRetentionSeconds); !raises || m.rules < BoundedWork {
+	if raises := spanMs(limit) > spanMs(sp.quotas.MaxRetentionSeconds); !raises || m.rules < BoundedWork {
 		return false
 	}
 	for _, number := range sp.queues.Values() {

@@ -14,7 +14,7 @@ func TestARaiseOfRetentionSavesEveryLivingMessage(t *testing.T) {
 		return fsm.Command{Op: fsm.OpUpdateQueue, Queue: "q", Patch: fsm.Patch{Set: fsm.FieldRetention, To: fsm.Settings{RetentionSeconds: seconds}}}
 	}
 	ofSpool := func(seconds uint32) fsm.Command {
-		return fsm.Command{Op: fsm.OpUpdateSpool, CapFields: fsm.FieldMaxRetention, Caps: fsm.Caps{MaxRetentionSeconds: seconds}}
+		return fsm.Command{Op: fsm.OpUpdateSpool, QuotaFields: fsm.FieldMaxRetention, Quotas: fsm.Quotas{MaxRetentionSeconds: seconds}}
 	}
 	for name, change := range map[string]func(uint32) fsm.Command{"queue": ofQueue, "spool": ofSpool} {
 		t.Run(name, func(t *testing.T) {

@@ -38,7 +38,7 @@ func TestNoMessageExpiresDuringItsDelay(t *testing.T) {
 	again.Queue = "r"
 	r.ok(again)
 	r.patch("r", fsm.FieldRetention, fsm.Settings{RetentionSeconds: keep})
-	r.ok(fsm.Command{Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxRetentionSeconds: keep / 2}})
+	r.ok(fsm.Command{Op: fsm.OpSetQuotas, Quotas: fsm.Quotas{MaxRetentionSeconds: keep / 2}})
 	received("r")
 	later(keep/2 - 1)
 	if s := r.stats("r"); s.Total != 1 {

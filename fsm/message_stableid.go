@@ -98,7 +98,7 @@ func (m *Machine) sentAs(id StableID) MessageID {
 // findStable finds a message by its [StableID], an id that stays the same when the message moves to
 // another queue. If the message is no longer in the queue that it was sent to, findStable scans every
 // moved message of the spool.
-func (m *Machine) findStable(nowMs int64, query *Query, a *Answer) {
+func (m *Machine) findStable(nowMs int64, query *Query, a *QueryResult) {
 	want := StableID(query.Message)
 	sent := m.sentAs(want)
 	take := func(q *queue, number uint64) bool {

@@ -126,7 +126,7 @@ func (c *Command) outgrows(was payloadLayout) bool {
 	return c.DataBytes() > int(room)
 }
 
-// DeferExpansion leaves compressed payloads to [Result.Load] and [Answer.Load], even if they are in memory.
+// DeferExpansion leaves compressed payloads to [Result.Load] and [QueryResult.Load], even if they are in memory.
 // Every node applies a receive, but only the one that responds has to expand its payloads.
 func (m *Machine) DeferExpansion() { m.defersExpansion = true }
 

@@ -201,7 +201,7 @@ func loadTogether(all []Delivery) (n int, err error) {
 }
 
 // Load is like [Result.Load].
-func (a *Answer) Load() error { return load(&a.Trace, &a.Envelope, &a.Payload, &a.placed) }
+func (a *QueryResult) Load() error { return load(&a.Trace, &a.Envelope, &a.Payload, &a.placed) }
 
 // Unread returns the payloads that [Result.Load] could not read.
 func (r *Result) Unread() (all []Stored) {
@@ -217,7 +217,7 @@ func (r *Result) Unread() (all []Stored) {
 }
 
 // Unread is like [Result.Unread].
-func (a *Answer) Unread() []Stored {
+func (a *QueryResult) Unread() []Stored {
 	if a.placed == nil {
 		return nil
 	}
@@ -235,7 +235,7 @@ func (r *Result) Supply(copies map[MessageID][]byte) {
 }
 
 // Supply is like [Result.Supply].
-func (a *Answer) Supply(copies map[MessageID][]byte) {
+func (a *QueryResult) Supply(copies map[MessageID][]byte) {
 	if a.placed != nil {
 		supply(&a.Trace, &a.Envelope, &a.Payload, &a.placed, copies[a.Messages[0].ID])
 	}

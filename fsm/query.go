@@ -145,7 +145,7 @@ const (
 type QueryKind uint8
 
 // The kinds of query. In each comment, the names before the arrow are the fields of [Query] that the query
-// uses besides Kind and Spool. The names after the arrow are the fields of [Answer] that it sets.
+// uses besides Kind and Spool. The names after the arrow are the fields of [QueryResult] that it sets.
 const (
 	QueryQueue    QueryKind = 1 // Queue -> Queues[0] without Stats
 	QueryQueues   QueryKind = 2 // Names, Match, Limit, After -> Queues, More
@@ -262,8 +262,8 @@ func (q *Query) Needs() Version {
 	return 0
 }
 
-// Answer is the result of a [Query]. Code is CodeOK, or the reason why the query failed.
-type Answer struct {
+// QueryResult is the result of a [Query]. Code is CodeOK, or the reason why the query failed.
+type QueryResult struct {
 	Code         Code
 	AppliedIndex uint64
 	More         bool // there is a next page
@@ -276,7 +276,7 @@ type Answer struct {
 	Messages     []MessageInfo
 	Trace        TraceContext `json:",omitzero"` // loaded together with Payload
 	Envelope     Envelope     `json:",omitzero"` // loaded together with Payload
-	Payload      string       // see [Answer.Load]
+	Payload      string       // see [QueryResult.Load]
 	Revision     uint64       // see [Machine.Revision]
 	Documents    []DocumentInfo
 	Spools       []SpoolInfo

@@ -79,7 +79,7 @@ type Diagnosis struct {
 }
 
 // diagnose serves QueryDiagnosis. Its work grows with the number of queues, and not with their backlogs.
-func (m *Machine) diagnose(nowMs int64, query *Query, a *Answer) {
+func (m *Machine) diagnose(nowMs int64, query *Query, a *QueryResult) {
 	m.readSpool(query, a)
 	a.Diagnosis = &Diagnosis{AtMs: nowMs}
 	if m.SpoolState(query.Spool) != CodeOK {

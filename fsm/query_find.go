@@ -18,7 +18,7 @@ type FoundPublish struct {
 }
 
 // findMessage looks up the message with the id query.Message.
-func (m *Machine) findMessage(nowMs int64, query *Query, a *Answer) {
+func (m *Machine) findMessage(nowMs int64, query *Query, a *QueryResult) {
 	id := query.Message
 	q, ok := m.queues.Get(id.Queue)
 	if ok && q.topic == nil && q.spool == query.Spool && !q.drained(nowMs) && q.issued(id.Message) {
@@ -27,7 +27,7 @@ func (m *Machine) findMessage(nowMs int64, query *Query, a *Answer) {
 }
 
 // findKey searches a page of queues for the messages that were sent with a key.
-func (m *Machine) findKey(nowMs int64, query *Query, a *Answer) {
+func (m *Machine) findKey(nowMs int64, query *Query, a *QueryResult) {
 	if query.Limit < 1 {
 		a.Code = CodeInvalidCommand
 		return
@@ -67,7 +67,7 @@ func (m *Machine) findPublishes(sp *spool, key Fingerprint, nowMs int64) (found 
 }
 
 // findChannelKey adds the messages and publishes that channels have stored in the spool under the key.
-func (m *Machine) findChannelKey(nowMs int64, query *Query, a *Answer) {
+func (m *Machine) findChannelKey(nowMs int64, query *Query, a *QueryResult) {
 	m.channels.Scan(func(_ string, ch *channel) bool {
 		x, claimed := ch.claims.get(query.Key)
 		q, exists := m.queues.Get(x.stored().Queue)

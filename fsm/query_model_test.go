@@ -75,41 +75,41 @@ func lightQueries(m *model.Model) []fsm.Query {
 type modelReads struct {
 	nowMs   int64
 	queries []fsm.Query
-	answers []fsm.Answer
+	answers []fsm.QueryResult
 }
 
 func readModel(m *model.Model, queries []fsm.Query) modelReads {
-	reads := modelReads{m.NowMs(), queries, make([]fsm.Answer, len(queries))}
+	reads := modelReads{m.NowMs(), queries, make([]fsm.QueryResult, len(queries))}
 	for i, q := range queries {
 		reads.answers[i] = m.Read(q)
 	}
 	return reads
 }
 
-func compareReads(t *rapid.T, name string, want modelReads, read func(fsm.Query) fsm.Answer) {
+func compareReads(t *rapid.T, name string, want modelReads, read func(fsm.Query) fsm.QueryResult) {
 	if difference := readsDiffer(want, read); difference != "" {
 		t.Fatalf("%s at %d ms: %s", name, want.nowMs, difference)
 	}
 }
 
 // readsDiffer describes the first answer that differs from the model's, or returns "".
-func readsDiffer(want modelReads, read func(fsm.Query) fsm.Answer) string {
-	var got fsm.Answer
+func readsDiffer(want modelReads, read func(fsm.Query) fsm.QueryResult) string {
+	var got fsm.QueryResult
 	for i, q := range want.queries {
 		got = read(q)
 		if err := got.Load(); err != nil {
 			return err.Error()
 		}
 		got.AppliedIndex = 0
-		if !sameAnswer(&got, &want.answers[i]) {
+		if !sameQueryResult(&got, &want.answers[i]) {
 			return fmt.Sprintf("%s\n%s", show(q), contrast(got, want.answers[i]))
 		}
 	}
 	return ""
 }
 
-// sameAnswer is a faster reflect.DeepEqual for answers, in which most fields are zero.
-func sameAnswer(got, want *fsm.Answer) bool {
+// sameQueryResult is a faster reflect.DeepEqual for answers, in which most fields are zero.
+func sameQueryResult(got, want *fsm.QueryResult) bool {
 	a, b := reflect.ValueOf(got).Elem(), reflect.ValueOf(want).Elem()
 	for i := range a.NumField() {
 		x, y := a.Field(i), b.Field(i)
@@ -148,8 +148,8 @@ func page(t *rapid.T) fsm.Query {
 // later time.
 func compareLightReads(t *rapid.T, s *subject, now, later modelReads) {
 	before := s.m.Hash()
-	compareReads(t, s.name, now, func(q fsm.Query) fsm.Answer { return s.m.Read(now.nowMs, q) })
-	compareReads(t, s.name+", read as of later", later, func(q fsm.Query) fsm.Answer { return s.m.Read(later.nowMs, q) })
+	compareReads(t, s.name, now, func(q fsm.Query) fsm.QueryResult { return s.m.Read(now.nowMs, q) })
+	compareReads(t, s.name+", read as of later", later, func(q fsm.Query) fsm.QueryResult { return s.m.Read(later.nowMs, q) })
 	if s.m.Hash() != before {
 		t.Fatalf("%s: reading changed the hash", s.name)
 	}

@@ -20,7 +20,7 @@ type PayloadSearch struct {
 }
 
 // searchPayloads serves QueryPayloads. It reads from the disk, so it must run on an [Image].
-func (m *Machine) searchPayloads(nowMs int64, query *Query, a *Answer) {
+func (m *Machine) searchPayloads(nowMs int64, query *Query, a *QueryResult) {
 	q, ok := m.peek(query.Spool, query.Queue, nowMs)
 	switch {
 	case !ok:
@@ -73,7 +73,7 @@ type payloadScan struct {
 	limit  int
 	nowMs  int64
 	finder *textFinder
-	answer *Answer
+	answer *QueryResult
 
 	batch      []Delivery
 	batchBytes int

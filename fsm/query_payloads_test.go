@@ -10,7 +10,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-func (r *rig) searchPayloads(text string, limit int, after uint64) fsm.Answer {
+func (r *rig) searchPayloads(text string, limit int, after uint64) fsm.QueryResult {
 	return r.m.ImageAt(r.nowMs).Read(fsm.Query{Kind: fsm.QueryPayloads, Spool: fsm.DefaultSpool, Queue: "q", Text: text, Limit: limit, AfterMessage: after})
 }
 
@@ -31,7 +31,7 @@ func TestAContinuedSearchFindsEachMatchOnce(t *testing.T) {
 		}
 		moveOut(r.m, 2)
 		var searched uint64
-		for a := (fsm.Answer{More: true}); a.More; {
+		for a := (fsm.QueryResult{More: true}); a.More; {
 			a = r.searchPayloads(text, 2, a.Search.Last)
 			searched += a.Search.Searched
 			for _, m := range a.Messages {

@@ -12,9 +12,9 @@ import (
 // Call Read on the live machine only for a cheap query (see [Query.Light]). It can run concurrently with
 // other readers. For any other query, call [Machine.ImageAt] and then [Image.Read], which first applies
 // the overdue expiries that affect the query. Unrelated expiries may remain overdue in the image.
-func (m *Machine) Read(nowMs int64, q Query) Answer {
+func (m *Machine) Read(nowMs int64, q Query) QueryResult {
 	nowMs = max(nowMs, m.nowMs)
-	a := Answer{AppliedIndex: m.index}
+	a := QueryResult{AppliedIndex: m.index}
 	if !m.Honors(q.Permit) {
 		a.Code = CodeStalePermit
 		return a
@@ -74,7 +74,7 @@ func (m *Machine) Read(nowMs int64, q Query) Answer {
 	return a
 }
 
-func (m *Machine) readQueue(nowMs int64, q *Query, a *Answer) {
+func (m *Machine) readQueue(nowMs int64, q *Query, a *QueryResult) {
 	found, ok := m.peek(q.Spool, q.Queue, nowMs)
 	if !ok {
 		a.Code = CodeQueueNotFound
@@ -88,7 +88,7 @@ func (m *Machine) readQueue(nowMs int64, q *Query, a *Answer) {
 
 // readQueues serves QueryQueues and QueryStats. For QueryStats, it also counts all queues of the spool and
 // sums their stats.
-func (m *Machine) readQueues(nowMs int64, q *Query, a *Answer) {
+func (m *Machine) readQueues(nowMs int64, q *Query, a *QueryResult) {
 	match, err := regexp.Compile(q.Match)
 	if err != nil || q.Limit < 1 {
 		a.Code = CodeInvalidCommand
@@ -229,7 +229,7 @@ func (s *Stats) Add(o *Stats) {
 	t.Ungrouped += u.Ungrouped
 }
 
-func (m *Machine) readMessages(nowMs int64, q *Query, a *Answer) {
+func (m *Machine) readMessages(nowMs int64, q *Query, a *QueryResult) {
 	found, ok := m.peek(q.Spool, q.Queue, nowMs)
 	switch {
 	case !ok:
@@ -288,7 +288,7 @@ func (q *queue) ascendListed(query *Query, yield func(uint64, message) bool) {
 	}
 }
 
-func (m *Machine) inspect(nowMs int64, q *Query, a *Answer) {
+func (m *Machine) inspect(nowMs int64, q *Query, a *QueryResult) {
 	found, ok := m.queues.Get(q.Token.Queue)
 	switch {
 	case q.Token.Sort != Handle:

@@ -31,7 +31,7 @@ type search struct {
 	publishes map[MessageID]bool
 }
 
-func (m *Machine) search(nowMs int64, query *Query, a *Answer) {
+func (m *Machine) search(nowMs int64, query *Query, a *QueryResult) {
 	s := search{m: m, query: query, nowMs: nowMs, lost: map[MessageID]int{}, publishes: map[MessageID]bool{}}
 	for _, id := range query.IDs {
 		if query.Stable {

@@ -3,7 +3,7 @@ package fsm
 // retentionMs returns the effective retention: the queue's setting or the spool's limit, whichever is
 // lower. It is [never] if neither is set.
 func retentionMs(sp *spool, s *Settings) int64 {
-	return min(spanMs(s.RetentionSeconds), spanMs(sp.caps.MaxRetentionSeconds))
+	return min(spanMs(s.RetentionSeconds), spanMs(sp.quotas.MaxRetentionSeconds))
 }
 
 // spanMs converts a retention or its limit, for which 0 seconds mean that it never ends.
@@ -32,7 +32,7 @@ func (m *Machine) createQueue(sp *spool, c *Command) Result {
 	if r := m.checkPatch(sp, c.Patch, m.defaults); r.Code != CodeOK {
 		return r
 	}
-	if limit := sp.caps.MaxQueues; limit > 0 && uint64(sp.queues.Len()) >= limit {
+	if limit := sp.quotas.MaxQueues; limit > 0 && uint64(sp.queues.Len()) >= limit {
 		// A draining queue whose last message has expired counts toward the limit until that expiry is applied.
 		// Apply overdue expiries and check again.
 		m.sweepSpool(sp, nil)
@@ -93,7 +93,7 @@ func (q *queue) changesExpiry(next Settings) bool {
 
 // checkPatch checks the settings whose validity depends on the spool or on the current settings.
 func (m *Machine) checkPatch(sp *spool, p Patch, current Settings) Result {
-	if limit := sp.caps.MaxRetentionSeconds; limit > 0 && p.Set&FieldRetention != 0 && p.To.RetentionSeconds > limit {
+	if limit := sp.quotas.MaxRetentionSeconds; limit > 0 && p.Set&FieldRetention != 0 && p.To.RetentionSeconds > limit {
 		return Result{Code: CodeRetentionLimit, Max: uint64(limit)}
 	}
 	if name := p.To.DeadLetterQueue; p.Set&FieldDeadLetterQueue != 0 && name != "" {

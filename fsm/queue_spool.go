@@ -10,12 +10,12 @@ import (
 // and topics, with its own quotas.
 const MaxSpools = 1_000
 
-// CapField is a set of spool properties, for [OpUpdateSpool].
-type CapField uint8
+// QuotaField is a set of spool properties, for [OpUpdateSpool].
+type QuotaField uint8
 
 // The properties that an [OpUpdateSpool] can change. The numeric values are part of the log format.
 const (
-	FieldMaxMessages CapField = 1 << iota
+	FieldMaxMessages QuotaField = 1 << iota
 	FieldMaxDataBytes
 	FieldMaxDedupKeys
 	FieldMaxQueues
@@ -23,13 +23,13 @@ const (
 	FieldSuspended
 	FieldMaxSchedules
 
-	allCapFields = FieldMaxMessages | FieldMaxDataBytes | FieldMaxDedupKeys | FieldMaxQueues | FieldMaxRetention | FieldSuspended | FieldMaxSchedules
+	allQuotaFields = FieldMaxMessages | FieldMaxDataBytes | FieldMaxDedupKeys | FieldMaxQueues | FieldMaxRetention | FieldSuspended | FieldMaxSchedules
 )
 
 // SpoolInfo describes a spool and its usage of its quotas.
 type SpoolInfo struct {
 	Name      string
-	Caps      Caps
+	Quotas    Quotas `json:"Caps"`
 	Suspended bool
 
 	Queues, Messages, DataBytes, DedupKeys uint64
@@ -41,7 +41,7 @@ type SpoolInfo struct {
 // spool is suspended, because otherwise a suspended spool could never be resumed.
 func (op Op) managesSpool() bool {
 	switch op {
-	case OpSetCaps, OpCreateSpool, OpUpdateSpool, OpDeleteSpool:
+	case OpSetQuotas, OpCreateSpool, OpUpdateSpool, OpDeleteSpool:
 		return true
 	}
 	return false
@@ -60,12 +60,12 @@ func (m *Machine) manageSpool(c *Command) Result {
 	sp = m.ownSpool(sp)
 	switch c.Op {
 	case OpUpdateSpool:
-		m.setCaps(sp, c.changeOf(sp.caps), c.suspends(sp.suspended))
+		m.setQuotas(sp, c.changeOf(sp.quotas), c.suspends(sp.suspended))
 		return Result{Spool: m.spoolInfo(sp)}
 	case OpDeleteSpool:
 		return m.deleteSpool(sp)
 	default:
-		m.setCaps(sp, c.Caps, c.Suspended)
+		m.setQuotas(sp, c.Quotas, c.Suspended)
 		return Result{}
 	}
 }
@@ -78,7 +78,7 @@ func (m *Machine) createSpool(c *Command) Result {
 		return Result{Code: CodeSpoolLimit, Max: MaxSpools}
 	}
 	sp := newSpool(m.epoch, c.Spool)
-	sp.caps, sp.suspended = c.Caps, c.Suspended
+	sp.quotas, sp.suspended = c.Quotas, c.Suspended
 	m.spools.Set(sp.name, sp)
 	return Result{Spool: m.spoolInfo(sp)}
 }
@@ -102,12 +102,12 @@ func (m *Machine) deleteSpool(sp *spool) Result {
 	return Result{}
 }
 
-func (m *Machine) setCaps(sp *spool, caps Caps, suspended bool) {
-	limited := sp.caps.MaxRetentionSeconds != caps.MaxRetentionSeconds
-	if limited && !m.raisesLimitAtOnce(sp, caps.MaxRetentionSeconds) {
+func (m *Machine) setQuotas(sp *spool, quotas Quotas, suspended bool) {
+	limited := sp.quotas.MaxRetentionSeconds != quotas.MaxRetentionSeconds
+	if limited && !m.raisesLimitAtOnce(sp, quotas.MaxRetentionSeconds) {
 		m.sweepSpool(sp, nil) // First apply the expiries that were due under the old limit.
 	}
-	sp.caps, sp.suspended = caps, suspended
+	sp.quotas, sp.suspended = quotas, suspended
 	if !limited {
 		return
 	}
@@ -120,30 +120,30 @@ func (m *Machine) setCaps(sp *spool, caps Caps, suspended bool) {
 }
 
 // changeOf returns caps with the command's changes applied.
-func (c *Command) changeOf(caps Caps) Caps {
-	if c.CapFields&FieldMaxMessages != 0 {
-		caps.MaxMessages = c.Caps.MaxMessages
+func (c *Command) changeOf(quotas Quotas) Quotas {
+	if c.QuotaFields&FieldMaxMessages != 0 {
+		quotas.MaxMessages = c.Quotas.MaxMessages
 	}
-	if c.CapFields&FieldMaxDataBytes != 0 {
-		caps.MaxDataBytes = c.Caps.MaxDataBytes
+	if c.QuotaFields&FieldMaxDataBytes != 0 {
+		quotas.MaxDataBytes = c.Quotas.MaxDataBytes
 	}
-	if c.CapFields&FieldMaxDedupKeys != 0 {
-		caps.MaxDedupKeys = c.Caps.MaxDedupKeys
+	if c.QuotaFields&FieldMaxDedupKeys != 0 {
+		quotas.MaxDedupKeys = c.Quotas.MaxDedupKeys
 	}
-	if c.CapFields&FieldMaxQueues != 0 {
-		caps.MaxQueues = c.Caps.MaxQueues
+	if c.QuotaFields&FieldMaxQueues != 0 {
+		quotas.MaxQueues = c.Quotas.MaxQueues
 	}
-	if c.CapFields&FieldMaxSchedules != 0 {
-		caps.MaxSchedules = c.Caps.MaxSchedules
+	if c.QuotaFields&FieldMaxSchedules != 0 {
+		quotas.MaxSchedules = c.Quotas.MaxSchedules
 	}
-	if c.CapFields&FieldMaxRetention != 0 {
-		caps.MaxRetentionSeconds = c.Caps.MaxRetentionSeconds
+	if c.QuotaFields&FieldMaxRetention != 0 {
+		quotas.MaxRetentionSeconds = c.Quotas.MaxRetentionSeconds
 	}
-	return caps
+	return quotas
 }
 
 func (c *Command) suspends(already bool) bool {
-	if c.CapFields&FieldSuspended != 0 {
+	if c.QuotaFields&FieldSuspended != 0 {
 		return c.Suspended
 	}
 	return already
@@ -163,7 +163,7 @@ func (m *Machine) spoolInfo(sp *spool) *SpoolInfo {
 
 func (m *Machine) describeSpool(sp *spool) *SpoolInfo {
 	info := &SpoolInfo{
-		Name: sp.name, Caps: sp.caps, Suspended: sp.suspended,
+		Name: sp.name, Quotas: sp.quotas, Suspended: sp.suspended,
 		Queues: uint64(sp.queues.Len()), Messages: sp.messages, DataBytes: sp.dataBytes, DedupKeys: sp.keys,
 	}
 	if m.rules >= ManySchedules {
@@ -172,7 +172,7 @@ func (m *Machine) describeSpool(sp *spool) *SpoolInfo {
 	return info
 }
 
-func (m *Machine) readSpool(q *Query, a *Answer) {
+func (m *Machine) readSpool(q *Query, a *QueryResult) {
 	sp, ok := m.spools.Get(q.Spool)
 	if !ok {
 		a.Code = CodeSpoolNotFound
@@ -184,7 +184,7 @@ func (m *Machine) readSpool(q *Query, a *Answer) {
 	}
 }
 
-func (m *Machine) readSpools(q *Query, a *Answer) {
+func (m *Machine) readSpools(q *Query, a *QueryResult) {
 	match, err := regexp.Compile(q.Match)
 	if err != nil || q.Limit < 1 {
 		a.Code = CodeInvalidCommand
@@ -209,7 +209,7 @@ func (m *Machine) readSpools(q *Query, a *Answer) {
 type spool struct {
 	epoch     uint64
 	name      string
-	caps      Caps
+	quotas    Quotas
 	suspended bool
 	queues    tree.Map[string, uint64] // queue numbers by name
 	topics    tree.Map[string, uint64] // topic numbers by name
@@ -261,8 +261,8 @@ func (sp *spool) count(q *queue, now usage) {
 	*was = now
 }
 
-// Caps are the quotas of a spool, which is a namespace of queues. Zero means no limit.
-type Caps struct {
+// Quotas are the quotas of a spool, which is a namespace of queues. Zero means no limit.
+type Quotas struct {
 	MaxMessages         uint64
 	MaxDataBytes        uint64 // payload bytes
 	MaxDedupKeys        uint64

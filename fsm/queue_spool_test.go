@@ -24,10 +24,10 @@ func (r *rig) spool(name string) fsm.SpoolInfo {
 
 func TestSpoolLifecycle(t *testing.T) {
 	r := newRig(t)
-	r.want(fsm.CodeSpoolNotFound, of("a", fsm.Command{Op: fsm.OpUpdateSpool, CapFields: fsm.FieldMaxQueues}))
+	r.want(fsm.CodeSpoolNotFound, of("a", fsm.Command{Op: fsm.OpUpdateSpool, QuotaFields: fsm.FieldMaxQueues}))
 	r.want(fsm.CodeSpoolNotFound, of("a", fsm.Command{Op: fsm.OpDeleteSpool}))
-	made := r.ok(of("a", fsm.Command{Op: fsm.OpCreateSpool, Caps: fsm.Caps{MaxMessages: 1, MaxQueues: 1}}))
-	if want := (fsm.SpoolInfo{Name: "a", Caps: fsm.Caps{MaxMessages: 1, MaxQueues: 1}}); *made.Spool != want {
+	made := r.ok(of("a", fsm.Command{Op: fsm.OpCreateSpool, Quotas: fsm.Quotas{MaxMessages: 1, MaxQueues: 1}}))
+	if want := (fsm.SpoolInfo{Name: "a", Quotas: fsm.Quotas{MaxMessages: 1, MaxQueues: 1}}); *made.Spool != want {
 		t.Errorf("made %+v", *made.Spool)
 	}
 	r.want(fsm.CodeSpoolExists, of("a", fsm.Command{Op: fsm.OpCreateSpool}))
@@ -41,15 +41,15 @@ func TestSpoolLifecycle(t *testing.T) {
 	r.ok(fsm.Command{Op: fsm.OpSend, Queue: "q"})
 
 	changed := r.ok(of("a", fsm.Command{
-		Op: fsm.OpUpdateSpool, CapFields: fsm.FieldMaxMessages | fsm.FieldSuspended, Caps: fsm.Caps{MaxMessages: 2}, Suspended: true,
+		Op: fsm.OpUpdateSpool, QuotaFields: fsm.FieldMaxMessages | fsm.FieldSuspended, Quotas: fsm.Quotas{MaxMessages: 2}, Suspended: true,
 	}))
-	want := fsm.SpoolInfo{Name: "a", Caps: fsm.Caps{MaxMessages: 2, MaxQueues: 1}, Suspended: true, Queues: 1, Messages: 1, DataBytes: 4}
+	want := fsm.SpoolInfo{Name: "a", Quotas: fsm.Quotas{MaxMessages: 2, MaxQueues: 1}, Suspended: true, Queues: 1, Messages: 1, DataBytes: 4}
 	if *changed.Spool != want || r.spool("a") != want {
 		t.Errorf("changed to %+v, read as %+v", *changed.Spool, r.spool("a"))
 	}
 	r.want(fsm.CodeSpoolSuspended, of("a", fsm.Command{Op: fsm.OpSend, Queue: "q"}))
 	r.want(fsm.CodeSpoolNotEmpty, of("a", fsm.Command{Op: fsm.OpDeleteSpool}))
-	r.ok(of("a", fsm.Command{Op: fsm.OpUpdateSpool, CapFields: fsm.FieldSuspended}))
+	r.ok(of("a", fsm.Command{Op: fsm.OpUpdateSpool, QuotaFields: fsm.FieldSuspended}))
 
 	// A token (a lease or another reference to a message) is valid only in its own spool.
 	handle := fsm.Token{Sort: fsm.Handle, Queue: first.ID.Queue, Message: first.ID.Message}

@@ -94,15 +94,15 @@ func (m *Machine) peekDestination(c *Command, nowMs int64) (*queue, bool) {
 
 // checkQuotas checks whether the spool's quotas allow a send that stores the given number of copies.
 func (sp *spool) checkQuotas(c *Command, copies uint64, less freed) Result {
-	full := func(kind CapKind, limit, with uint64) bool { return limit > 0 && with > limit }
-	caps := &sp.caps
+	full := func(kind QuotaKind, limit, with uint64) bool { return limit > 0 && with > limit }
+	quotas := &sp.quotas
 	switch {
-	case copies > 0 && full(CapMessages, caps.MaxMessages, sp.messages-less.messages+copies):
-		return Result{Code: CodeSpoolFull, Cap: CapMessages, Max: caps.MaxMessages}
-	case copies > 0 && full(CapDataBytes, caps.MaxDataBytes, sp.dataBytes-less.dataBytes+copies*uint64(c.sentBytes())):
-		return Result{Code: CodeSpoolFull, Cap: CapDataBytes, Max: caps.MaxDataBytes}
-	case c.Keyed && full(CapDedupKeys, caps.MaxDedupKeys, sp.keys+1):
-		return Result{Code: CodeSpoolFull, Cap: CapDedupKeys, Max: caps.MaxDedupKeys}
+	case copies > 0 && full(QuotaMessages, quotas.MaxMessages, sp.messages-less.messages+copies):
+		return Result{Code: CodeSpoolFull, Quota: QuotaMessages, Max: quotas.MaxMessages}
+	case copies > 0 && full(QuotaDataBytes, quotas.MaxDataBytes, sp.dataBytes-less.dataBytes+copies*uint64(c.sentBytes())):
+		return Result{Code: CodeSpoolFull, Quota: QuotaDataBytes, Max: quotas.MaxDataBytes}
+	case c.Keyed && full(QuotaDedupKeys, quotas.MaxDedupKeys, sp.keys+1):
+		return Result{Code: CodeSpoolFull, Quota: QuotaDedupKeys, Max: quotas.MaxDedupKeys}
 	}
 	return Result{}
 }

@@ -191,7 +191,7 @@ func (m *Machine) sendAttempt(sp *spool, c *Command) Result {
 // keyFits reports whether the spool's quota allows another deduplication key. If the quota is used up,
 // keyFits first applies the spool's overdue expiries to make room.
 func (m *Machine) keyFits(sp *spool) bool {
-	fits := func() bool { return sp.caps.MaxDedupKeys == 0 || sp.keys < sp.caps.MaxDedupKeys }
+	fits := func() bool { return sp.quotas.MaxDedupKeys == 0 || sp.keys < sp.quotas.MaxDedupKeys }
 	if !fits() {
 		m.sweepSpool(sp, fits)
 	}

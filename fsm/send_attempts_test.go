@@ -50,7 +50,7 @@ func TestAttemptsAreNeverRefusedForTheirKey(t *testing.T) {
 	r.want(fsm.CodeDuplicate, attempt(2))
 	r.nowMs++
 	r.ok(keyedSend("q", "the last that fits"))
-	r.ok(fsm.Command{Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxDedupKeys: 1}})
+	r.ok(fsm.Command{Op: fsm.OpSetQuotas, Quotas: fsm.Quotas{MaxDedupKeys: 1}})
 	r.ok(attempt(3))
 	r.ok(attempt(4))
 	r.patch("q", fsm.FieldDedupWindow, fsm.Settings{}) // Under these older rules, the keys need a window.
@@ -75,7 +75,7 @@ func TestAttemptsWithoutAWindowUseNoQuota(t *testing.T) {
 	r := newDeliveryRig(t, nil)
 	r.ok(fsm.AdoptRules(fsm.WindowlessAttempts, false))
 	r.create("keyed", withWindow)
-	r.ok(fsm.Command{Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxDedupKeys: 1}})
+	r.ok(fsm.Command{Op: fsm.OpSetQuotas, Quotas: fsm.Quotas{MaxDedupKeys: 1}})
 	r.ok(attempt(1))
 	r.ok(keyedSend("keyed", "the only one"))
 	r.want(fsm.CodeDuplicate, attempt(2))
@@ -84,8 +84,8 @@ func TestAttemptsWithoutAWindowUseNoQuota(t *testing.T) {
 func TestARefusedCollisionIsRemembered(t *testing.T) {
 	r := newDeliveryRig(t, withWindow)
 	r.ok(attempt(1))
-	r.ok(fsm.Command{Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxMessages: 1}})
+	r.ok(fsm.Command{Op: fsm.OpSetQuotas, Quotas: fsm.Quotas{MaxMessages: 1}})
 	r.want(fsm.CodeSpoolFull, attempt(1))
-	r.ok(fsm.Command{Op: fsm.OpSetCaps})
+	r.ok(fsm.Command{Op: fsm.OpSetQuotas})
 	r.ok(attempt(2))
 }

@@ -91,9 +91,9 @@ func TestARepeatStoresWhatWasRefused(t *testing.T) {
 	r := newCallRig(t)
 	call := r.call("s", 1)
 	ordered := fsm.SendInOrder([]fsm.Command{inCall(call, 0, send("q", "a")), inCall(call, 1, send("q", "b")), inCall(call, 2, send("q", "c"))})
-	r.ok(fsm.Command{Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxMessages: 1}})
+	r.ok(fsm.Command{Op: fsm.OpSetQuotas, Quotas: fsm.Quotas{MaxMessages: 1}})
 	first := r.want(fsm.CodeSpoolFull, ordered).Sent[0].ID
-	r.ok(fsm.Command{Op: fsm.OpSetCaps})
+	r.ok(fsm.Command{Op: fsm.OpSetQuotas})
 	id := func(n uint64) fsm.MessageID { return fsm.MessageID{Queue: first.Queue, Message: first.Message + n} }
 	if got, want := r.ok(ordered).Sent, []fsm.Sent{{ID: first, Duplicate: true}, {ID: id(1)}, {ID: id(2)}}; !slices.Equal(got, want) {
 		t.Errorf("the repeat got %v, want %v", got, want)

@@ -173,16 +173,16 @@ func TestAChangedWindowForgetsAllKeys(t *testing.T) {
 }
 
 func TestAFullSpoolStillReportsDuplicates(t *testing.T) {
-	for name, caps := range map[string]fsm.Caps{
+	for name, quotas := range map[string]fsm.Quotas{
 		"messages": {MaxMessages: 1}, "dataBytes": {MaxDataBytes: 1}, "dedupKeys": {MaxDedupKeys: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t)
 			r.create("q", func(s *fsm.Settings) { s.DedupWindowSeconds = 10 })
-			r.ok(fsm.Command{Op: fsm.OpSetCaps, Caps: caps})
+			r.ok(fsm.Command{Op: fsm.OpSetQuotas, Quotas: quotas})
 			r.ok(keyedSend("q", "k"))
 			full := r.want(fsm.CodeSpoolFull, keyedSend("q", "l"))
-			if full.Max != 1 || full.Cap == 0 {
+			if full.Max != 1 || full.Quota == 0 {
 				t.Fatalf("refused with %+v", full)
 			}
 			r.want(fsm.CodeDuplicate, keyedSend("q", "k"))
@@ -196,9 +196,9 @@ func TestAFullSpoolStillReportsDuplicates(t *testing.T) {
 func TestARefusedSendClaimsNoKey(t *testing.T) {
 	r := newRig(t)
 	r.create("q", func(s *fsm.Settings) { s.DedupWindowSeconds = 10 })
-	r.ok(fsm.Command{Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxMessages: 1}})
+	r.ok(fsm.Command{Op: fsm.OpSetQuotas, Quotas: fsm.Quotas{MaxMessages: 1}})
 	r.ok(send("q", "x"))
 	r.want(fsm.CodeSpoolFull, keyedSend("q", "k"))
-	r.ok(fsm.Command{Op: fsm.OpSetCaps})
+	r.ok(fsm.Command{Op: fsm.OpSetQuotas})
 	r.ok(keyedSend("q", "k"))
 }

@@ -9,7 +9,7 @@ import (
 func TestOrderedSendsStopAtTheFirstRefusal(t *testing.T) {
 	r := newDeliveryRig(t, func(s *fsm.Settings) { s.DedupWindowSeconds = 60 })
 	r.ok(keyedSend("q", "k"))
-	r.ok(fsm.Command{Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxDataBytes: 4}})
+	r.ok(fsm.Command{Op: fsm.OpSetQuotas, Quotas: fsm.Quotas{MaxDataBytes: 4}})
 	sends := []fsm.Command{keyedSend("q", "k"), send("q", "a"), send("q", "too large"), send("q", "b")}
 	for i := range sends {
 		sends[i].Spool = fsm.DefaultSpool

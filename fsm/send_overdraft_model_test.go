@@ -15,7 +15,7 @@ import (
 type pipeline struct {
 	*trial
 	t       *rapid.T
-	caps    fsm.Caps
+	quotas  fsm.Quotas
 	outputs []fsm.Command // how each queue's consumer settles a message
 	payload string
 }
@@ -51,8 +51,8 @@ func newPipeline(t *rapid.T) *pipeline {
 	}
 	quota, size := oneOf[uint64](t, "quota", 40, 1, 110), oneOf[uint64](t, "size", 1, 3)
 	p.payload = strings.Repeat("x", int(size))
-	p.caps = oneOf(t, "quotas", fsm.Caps{MaxMessages: quota}, fsm.Caps{MaxDataBytes: quota * size}, fsm.Caps{MaxMessages: quota, MaxDataBytes: quota * size})
-	p.do(fsm.Command{Op: fsm.OpSetCaps, Caps: p.caps})
+	p.quotas = oneOf(t, "quotas", fsm.Quotas{MaxMessages: quota}, fsm.Quotas{MaxDataBytes: quota * size}, fsm.Quotas{MaxMessages: quota, MaxDataBytes: quota * size})
+	p.do(fsm.Command{Op: fsm.OpSetQuotas, Quotas: p.quotas})
 	return p
 }
 
@@ -78,7 +78,7 @@ func (p *pipeline) consume(queue int) (found, done bool) {
 		p.do(withLease(fsm.OpRelease, got))
 	}
 	used := p.main.m.Read(0, fsm.Query{Kind: fsm.QuerySpool, Spool: fsm.DefaultSpool}).Spools[0]
-	if quota := p.caps.MaxMessages; quota > 0 && used.Messages > quota+quota/100+32*uint64(len(p.outputs)) {
+	if quota := p.quotas.MaxMessages; quota > 0 && used.Messages > quota+quota/100+32*uint64(len(p.outputs)) {
 		p.t.Fatalf("the spool holds %d messages", used.Messages)
 	}
 	return true, done

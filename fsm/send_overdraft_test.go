@@ -8,14 +8,14 @@ import (
 )
 
 // newFullRig fills a spool with 200 messages of one byte in the queue "in". The queues "a" and "b" subscribe to "events".
-func newFullRig(t *testing.T, rules fsm.Version, caps fsm.Caps) *rig {
+func newFullRig(t *testing.T, rules fsm.Version, quotas fsm.Quotas) *rig {
 	r := newTopicRig(t, "a", "b")
 	r.ok(fsm.AdoptRules(rules, false))
 	r.create("in", nil)
 	for range 200 {
 		r.ok(send("in", "x"))
 	}
-	r.ok(fsm.Command{Op: fsm.OpSetCaps, Caps: caps})
+	r.ok(fsm.Command{Op: fsm.OpSetQuotas, Quotas: quotas})
 	return r
 }
 
@@ -34,26 +34,26 @@ func (r *rig) passOn(from string, c fsm.Command) bool {
 
 // These numbers are rules of the log, so they must never change.
 func TestTheLimitsOfAnOverdraft(t *testing.T) {
-	messages, bytes, large := fsm.Caps{MaxMessages: 200}, fsm.Caps{MaxDataBytes: 200}, strings.Repeat("x", 1<<18)
+	messages, bytes, large := fsm.Quotas{MaxMessages: 200}, fsm.Quotas{MaxDataBytes: 200}, strings.Repeat("x", 1<<18)
 	for name, tt := range map[string]struct {
 		rules      fsm.Version
-		caps       fsm.Caps
+		quotas     fsm.Quotas
 		c          fsm.Command
 		copiesFail bool
 		want       int
 	}{
 		"an earlier version":            {31, messages, publish("x"), false, 0},
 		"short queues":                  {32, messages, publish("x"), false, 32},
-		"the margin":                    {32, fsm.Caps{MaxMessages: 300}, publish("x"), false, 100 + 3 + 1},
+		"the margin":                    {32, fsm.Quotas{MaxMessages: 300}, publish("x"), false, 100 + 3 + 1},
 		"the bytes of short queues":     {32, bytes, publish(large), false, 4},
 		"the ceiling":                   {32, messages, publish("x"), true, 2 + 3*32},
 		"the ceiling of bytes":          {32, bytes, publish(large), true, 12},
 		"a payload above the default":   {32, bytes, publish(strings.Repeat(large, 16)), false, 1},
 		"a send that grows":             {32, bytes, send("a", "xx"), false, 0},
-		"a quota far below the backlog": {32, fsm.Caps{MaxMessages: 10}, publish("x"), false, 0},
+		"a quota far below the backlog": {32, fsm.Quotas{MaxMessages: 10}, publish("x"), false, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r, passed := newFullRig(t, tt.rules, tt.caps), 0
+			r, passed := newFullRig(t, tt.rules, tt.quotas), 0
 			for ; r.passOn("in", tt.c); passed++ {
 				if tt.copiesFail {
 					r.ok(withLease(fsm.OpFail, r.ok(recv("a"))))
@@ -70,7 +70,7 @@ func TestTheLimitsOfAnOverdraft(t *testing.T) {
 }
 
 func TestAnOverdraftNeedsTopicsAndCoversNoKeys(t *testing.T) {
-	r := newFullRig(t, fsm.Overdrafts, fsm.Caps{MaxMessages: 199, MaxDedupKeys: 1})
+	r := newFullRig(t, fsm.Overdrafts, fsm.Quotas{MaxMessages: 199, MaxDedupKeys: 1})
 	r.patch("a", fsm.FieldDedupWindow, fsm.Settings{DedupWindowSeconds: 60})
 	if !r.passOn("in", keyedSend("a", "1")) || r.passOn("in", keyedSend("a", "2")) {
 		t.Error("the quota of keys is not exact")
@@ -82,7 +82,7 @@ func TestAnOverdraftNeedsTopicsAndCoversNoKeys(t *testing.T) {
 }
 
 func TestAnOverdraftHoldsBackOnlyTheWorkOfTopics(t *testing.T) {
-	r := newFullRig(t, fsm.Overdrafts, fsm.Caps{MaxMessages: 200})
+	r := newFullRig(t, fsm.Overdrafts, fsm.Quotas{MaxMessages: 200})
 	for r.passOn("in", publish("x")) {
 	}
 	if r.passOn("a", send("b", "x")) {
@@ -98,7 +98,7 @@ func TestAnOverdraftHoldsBackOnlyTheWorkOfTopics(t *testing.T) {
 }
 
 func TestASmallPublishCanFollowALargeOne(t *testing.T) {
-	r := newFullRig(t, fsm.Overdrafts, fsm.Caps{MaxDataBytes: 200})
+	r := newFullRig(t, fsm.Overdrafts, fsm.Quotas{MaxDataBytes: 200})
 	r.create("out", nil)
 	r.ok(fsm.Command{Op: fsm.OpCreateTopic, Topic: "small"})
 	r.ok(fsm.Command{Op: fsm.OpSubscribe, Topic: "small", Queue: "out", Subscription: &fsm.Subscription{}})

@@ -10,7 +10,7 @@ func TestExpiredStateDoesNotCountTowardQuotas(t *testing.T) {
 	r := newRig(t)
 	r.create("q", func(s *fsm.Settings) { s.DedupWindowSeconds, s.RetentionSeconds = 10, 60 })
 	r.create("other", nil)
-	r.ok(fsm.Command{Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxMessages: 2, MaxDataBytes: 2, MaxDedupKeys: 1}})
+	r.ok(fsm.Command{Op: fsm.OpSetQuotas, Quotas: fsm.Quotas{MaxMessages: 2, MaxDataBytes: 2, MaxDedupKeys: 1}})
 	r.ok(keyedSend("q", "a"))
 	r.ok(send("other", "b"))
 	r.want(fsm.CodeSpoolFull, send("other", ""))
@@ -35,11 +35,11 @@ func TestAckAndSendDoesBothOrNeither(t *testing.T) {
 	if claimed := r.want(fsm.CodeDedupClaimed, chain("out", "taken")); claimed.ID != holder.ID {
 		t.Fatalf("claimed by %v, holder is %v", claimed.ID, holder.ID)
 	}
-	r.ok(fsm.Command{Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxDedupKeys: 1}})
+	r.ok(fsm.Command{Op: fsm.OpSetQuotas, Quotas: fsm.Quotas{MaxDedupKeys: 1}})
 	r.want(fsm.CodeSpoolFull, chain("out", "free"))
-	r.ok(fsm.Command{Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxDataBytes: 5}})
-	r.want(fsm.CodeSpoolFull, chain("out", "free"))                                       // The ack would remove "x" and the send would add "y". With "taken" in the queue "out", that makes 6 bytes, and the quota is 5.
-	r.ok(fsm.Command{Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxMessages: 2, MaxDataBytes: 6}}) // The ack frees enough quota for the send.
+	r.ok(fsm.Command{Op: fsm.OpSetQuotas, Quotas: fsm.Quotas{MaxDataBytes: 5}})
+	r.want(fsm.CodeSpoolFull, chain("out", "free"))                                             // The ack would remove "x" and the send would add "y". With "taken" in the queue "out", that makes 6 bytes, and the quota is 5.
+	r.ok(fsm.Command{Op: fsm.OpSetQuotas, Quotas: fsm.Quotas{MaxMessages: 2, MaxDataBytes: 6}}) // The ack frees enough quota for the send.
 	if s := r.states("in"); s != "1:pending/0 " {
 		t.Fatalf("refusals moved the message: %q", s)
 	}

@@ -55,7 +55,7 @@ func (b *Builder) AddSpool(r SpoolRecord) error {
 	}
 	b.lastSpool = r.Name
 	sp := newSpool(b.m.epoch, r.Name)
-	sp.caps, sp.suspended = r.Caps, r.Suspended
+	sp.quotas, sp.suspended = r.Quotas, r.Suspended
 	b.m.spools.Set(r.Name, sp)
 	return nil
 }

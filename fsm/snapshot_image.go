@@ -65,7 +65,7 @@ func (m *Machine) ImageAt(nowMs int64) *Image {
 // Read serves a query from this point-in-time copy of the machine. If the copy came from
 // [Machine.ImageAt], Read first applies the expiries that affect the query and are due by the time given
 // to that call.
-func (i *Image) Read(q Query) Answer {
+func (i *Image) Read(q Query) QueryResult {
 	if i.dueMs != 0 {
 		i.m.nowMs = i.dueMs
 		i.sweep(&q)
@@ -117,7 +117,7 @@ func (i *Image) PayloadSizes() PayloadSizes { return i.m.PayloadSizes() }
 func (i *Image) Spools() iter.Seq[SpoolRecord] {
 	return func(yield func(SpoolRecord) bool) {
 		i.m.spools.Scan(func(_ string, sp *spool) bool {
-			return yield(SpoolRecord{Name: sp.name, Caps: sp.caps, Suspended: sp.suspended})
+			return yield(SpoolRecord{Name: sp.name, Quotas: sp.quotas, Suspended: sp.suspended})
 		})
 	}
 }

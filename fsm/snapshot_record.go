@@ -21,7 +21,7 @@ type HeaderRecord struct {
 // SpoolRecord is a spool without its queues.
 type SpoolRecord struct {
 	Name      string
-	Caps      Caps
+	Quotas    Quotas
 	Suspended bool
 }
 

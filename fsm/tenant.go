@@ -128,7 +128,7 @@ func (s *tenants) replace(number uint64, old, x *message, grantedMs int64) {
 	t := was
 	s.leave(&t, number, old)
 	s.enter(&t, number, x)
-	t.postpone(grantedMs)
+	t.moveTurnBack(grantedMs)
 	s.store(&was, &t)
 }
 
@@ -141,13 +141,13 @@ func (s *tenants) remove(number uint64, x *message) {
 	s.content -= tenantDigest(number, t.name)
 }
 
-// postpone moves a tenant back in the order in which tenants are served, after the tenant got a lease at
+// moveTurnBack moves a tenant back in the order in which tenants are served, after the tenant got a lease at
 // grantedMs. Among tenants with equally many leases, the one with the earliest turnMs is served first, so
-// postpone raises turnMs to at least grantedMs.
+// moveTurnBack raises turnMs to at least grantedMs.
 //
 // A tenant without a candidate needs no update. When it next has one, turnMs is set to
 // that message's ready time, which cannot be earlier than grantedMs.
-func (t *tenant) postpone(grantedMs int64) {
+func (t *tenant) moveTurnBack(grantedMs int64) {
 	if t.hasCandidate() {
 		t.turnMs = max(t.turnMs, grantedMs)
 	}
@@ -158,7 +158,7 @@ func (s *tenants) restore(name string, turnMs int64, share Share) {
 	if id, ok := s.ids.Get(name); ok {
 		was := s.get(id)
 		t := was
-		t.postpone(turnMs)
+		t.moveTurnBack(turnMs)
 		t.share = share
 		s.store(&was, &t)
 	}

@@ -18,7 +18,7 @@ type TenantInfo struct {
 }
 
 // readTenants serves QueryTenants.
-func (m *Machine) readTenants(nowMs int64, query *Query, a *Answer) {
+func (m *Machine) readTenants(nowMs int64, query *Query, a *QueryResult) {
 	q, ok := m.peek(query.Spool, query.Queue, nowMs)
 	switch {
 	case !ok:

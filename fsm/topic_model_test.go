@@ -48,8 +48,8 @@ func (a *author) topicCommand(t *rapid.T) fsm.Command {
 		c.Op, c.Queue = oneOf(t, "op", fsm.OpDeleteQueue, fsm.OpCreateQueue, fsm.OpCreateQueue, fsm.OpPurge), oneOf(t, "queue", "c:1", "c:1", "b")
 		c.Drain = c.Op == fsm.OpDeleteQueue && oneOf(t, "drain", true, true, false)
 	case "quotas":
-		if c.Op = fsm.OpSetCaps; oneOf(t, "limited", true, false) {
-			c.Caps = a.caps(t)
+		if c.Op = fsm.OpSetQuotas; oneOf(t, "limited", true, false) {
+			c.Quotas = a.quotas(t)
 		}
 	case "send":
 		c = aSend(t, c)

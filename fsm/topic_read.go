@@ -44,7 +44,7 @@ type SubscriptionInfo struct {
 	DeadLettering bool `json:",omitempty"` // copies now go to the dead-letter queue
 }
 
-func (m *Machine) readTopic(nowMs int64, q *Query, a *Answer) {
+func (m *Machine) readTopic(nowMs int64, q *Query, a *QueryResult) {
 	t, ok := m.peekTopic(q.Spool, q.Topic)
 	if !ok {
 		a.Code = CodeTopicNotFound
@@ -53,7 +53,7 @@ func (m *Machine) readTopic(nowMs int64, q *Query, a *Answer) {
 	a.Topics = []TopicStats{m.describeTopic(t, nowMs)}
 }
 
-func (m *Machine) readTopics(nowMs int64, q *Query, a *Answer) {
+func (m *Machine) readTopics(nowMs int64, q *Query, a *QueryResult) {
 	match, err := regexp.Compile(q.Match)
 	if err != nil || q.Limit < 1 {
 		a.Code = CodeInvalidCommand

@@ -144,7 +144,7 @@ const (
 	Permits Version = 31
 
 	// WholeSpools makes [OpDeleteSpool] remove the spool from the API keys, and refuses a new schedule for a
-	// spool that does not exist. It also adds [Answer.Rules].
+	// spool that does not exist. It also adds [QueryResult.Rules].
 	WholeSpools Version = 31
 
 	// SparedMessages dead-letters a message at the end of its retention if it was ever released with
@@ -213,7 +213,7 @@ const (
 	// window is shorter than [AttemptWindowSeconds].
 	WindowlessAttempts Version = 34
 
-	// ManySchedules raises the limit of schedules to [MaxSchedules]. It adds [Caps.MaxSchedules], [SpoolInfo.Schedules], the
+	// ManySchedules raises the limit of schedules to [MaxSchedules]. It adds [Quotas.MaxSchedules], [SpoolInfo.Schedules], the
 	// listing of a tenant's schedules, their start and end, and the scope of API keys that manages them.
 	ManySchedules Version = 34
 
@@ -318,9 +318,9 @@ func (op Op) needs() Version {
 
 // AdoptRules returns the command that upgrades a cluster to log version v. The caller sets founding while
 // the cluster is being bootstrapped. The command then also installs that version's queue defaults.
-func AdoptRules(v Version, founding bool) Command {
+func AdoptRules(v Version, bootstrapping bool) Command {
 	c := Command{Op: OpAdoptRules, Rules: v}
-	if founding && v >= LaterDefaults {
+	if bootstrapping && v >= LaterDefaults {
 		c.Patch = Patch{Set: FieldLeaseTimeout | FieldMaxRetries, To: Settings{LeaseTimeoutSeconds: 300, MaxRetries: 10}}
 	}
 	return c

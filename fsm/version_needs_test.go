@@ -86,7 +86,7 @@ func everyCargo() []cargo {
 		{"IncludeLater", 31, jobs, func(c *fsm.Command) { c.IncludeLater = true }},
 		{"Slots", 34, []fsm.Op{fsm.OpReceiveMany}, func(c *fsm.Command) { c.Slots = 1 }},
 		{"KeepPlace", 34, []fsm.Op{fsm.OpRelease}, func(c *fsm.Command) { c.KeepPlace = true }},
-		{"Caps", 34, []fsm.Op{fsm.OpSetCaps, fsm.OpCreateSpool, fsm.OpUpdateSpool}, func(c *fsm.Command) { c.Caps.MaxSchedules = 1 }},
+		{"Quotas", 34, []fsm.Op{fsm.OpSetQuotas, fsm.OpCreateSpool, fsm.OpUpdateSpool}, func(c *fsm.Command) { c.Quotas.MaxSchedules = 1 }},
 		{"ByReason", 34, jobs, func(c *fsm.Command) { c.ByReason.Text = "why" }},
 		{"Permit", 31, slices.Concat(sends, receives, settlements, jobs), func(c *fsm.Command) { c.Permit = fsm.PermitOf(fsm.APIKeyDocument, "k", 1) }},
 		{"ToOrigin", 27, jobs, func(c *fsm.Command) { c.ToOrigin = true }},
@@ -157,9 +157,9 @@ func TestEveryLaterFieldIsCargo(t *testing.T) {
 	// These fields need no version of their own. Each was introduced together with the operations that use it,
 	// or has an effect only together with another field.
 	known := []string{
-		"Op", "Drain", "Keyed", "Suspended", "CapFields", "Kind", "AtMs", "DelaySeconds", "Count", "MaxBytes", "WindowSeconds", "LapseMs",
+		"Op", "Drain", "Keyed", "Suspended", "QuotaFields", "Kind", "AtMs", "DelaySeconds", "Count", "MaxBytes", "WindowSeconds", "LapseMs",
 		"MaxKeys", "Version", "Name", "Owner", "Source", "Generation", "After", "Offset", "JobOrder", "Spool", "Queue", "Token", "Key", "Payload",
-		"UID", "Caps", "Secret", "ClusterID", "Action", "State", "To", "Expected", "LeaseSeconds", "Route", "TopicPatch",
+		"UID", "Quotas", "Secret", "ClusterID", "Action", "State", "To", "Expected", "LeaseSeconds", "Route", "TopicPatch",
 		"Bundle", "CallItem",
 	}
 	all := fsm.Command{JobOrder: &fsm.JobOrder{}}

@@ -65,7 +65,7 @@ func releasedBounds() (bounds []bound) {
 		add(fmt.Sprintf("set of settings, command %d", op), fsm.Command{Op: op, Queue: "q", Patch: fsm.Patch{To: fsm.Settings{RetentionSeconds: 60}}},
 			func(c *fsm.Command) { c.Patch.Set = 1<<5 - 1 }, func(c *fsm.Command) { c.Patch.Set = 1 << 5 })
 	}
-	add("set of caps", fsm.Command{Op: fsm.OpUpdateSpool}, func(c *fsm.Command) { c.CapFields = 1<<6 - 1 }, func(c *fsm.Command) { c.CapFields = 1 << 6 })
+	add("set of caps", fsm.Command{Op: fsm.OpUpdateSpool}, func(c *fsm.Command) { c.QuotaFields = 1<<6 - 1 }, func(c *fsm.Command) { c.QuotaFields = 1 << 6 })
 
 	document := fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.ChannelDocument, Name: "in"}
 	text("document", document, func(c *fsm.Command) *string { return &c.Payload }, 64<<10)
@@ -211,7 +211,7 @@ func TestGoldenBacklog(t *testing.T) {
 		m.Apply(m.AppliedIndex()+1, fsm.Batch{NowMs: nowMs, Commands: cs})
 	}
 	apply(1, fsm.Command{Op: fsm.OpInit, Secret: aSecret(), ClusterID: "cluster-1"},
-		fsm.Command{Op: fsm.OpSetCaps, Spool: fsm.DefaultSpool, Caps: fsm.Caps{MaxDataBytes: 40_000}}, fsm.Command{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: "q"})
+		fsm.Command{Op: fsm.OpSetQuotas, Spool: fsm.DefaultSpool, Quotas: fsm.Quotas{MaxDataBytes: 40_000}}, fsm.Command{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: "q"})
 	send, receive := fsm.Command{Op: fsm.OpSend, Spool: fsm.DefaultSpool, Queue: "q", Payload: "x"}, fsm.Command{Op: fsm.OpReceive, Spool: fsm.DefaultSpool, Queue: "q"}
 	large := send
 	large.Payload = strings.Repeat("x", 20_000)
@@ -276,8 +276,8 @@ func session(t *testing.T, rules fsm.Version) []goldenLine {
 			RecvRateLimit: []fsm.RateLimit{{}, {IntervalMicros: 100_000, Burst: 3}}[below(2)],
 		}}
 	}
-	caps := func() fsm.Caps {
-		return fsm.Caps{
+	quotas := func() fsm.Quotas {
+		return fsm.Quotas{
 			MaxMessages: uint64(number(0, 0, 40)), MaxDataBytes: uint64(number(0, 0, 500)), MaxDedupKeys: uint64(number(0, 0, 20)),
 			MaxQueues: uint64(number(0, 0, 4)), MaxRetentionSeconds: number(0, 0, 120),
 		}
@@ -287,7 +287,7 @@ func session(t *testing.T, rules fsm.Version) []goldenLine {
 		fsm.OpRelease, fsm.OpFail, fsm.OpDiscard, fsm.OpRenew, fsm.OpRecover, fsm.OpAckAndSend, fsm.OpClaim, fsm.OpClaim, fsm.OpSettleClaim, fsm.OpReleaseClaim, fsm.OpClaimAndSend,
 	}
 	seldom := []fsm.Op{
-		fsm.OpCreateQueue, fsm.OpCreateQueue, fsm.OpCreateQueue, fsm.OpUpdateQueue, fsm.OpDeleteQueue, fsm.OpSetCaps, fsm.OpPutDocument, fsm.OpPutDocument, fsm.OpDeleteDocument,
+		fsm.OpCreateQueue, fsm.OpCreateQueue, fsm.OpCreateQueue, fsm.OpUpdateQueue, fsm.OpDeleteQueue, fsm.OpSetQuotas, fsm.OpPutDocument, fsm.OpPutDocument, fsm.OpDeleteDocument,
 		fsm.OpCreateSpool, fsm.OpUpdateSpool, fsm.OpDeleteSpool,
 	}
 	if rules > 0 {
@@ -306,7 +306,7 @@ func session(t *testing.T, rules fsm.Version) []goldenLine {
 			Op: op, Spool: name(fsm.DefaultSpool, fsm.DefaultSpool, fsm.DefaultSpool, "team"), Queue: name("a", "a", "b", "c", "d", "e"), Name: name("in", "in", "out"),
 			Keyed: below(2) == 0, Key: fsm.Fingerprint{byte(below(30))}, Owner: fsm.Owner{byte(below(2))}, Payload: strings.Repeat("x", below(40)),
 			DelaySeconds: number(0, 0, 0, 2, 30), Count: number(1, 5), MaxBytes: number(0, 50, 1000), WindowSeconds: number(1, 10, 100), LapseMs: number(1, 4_000, 20_000),
-			MaxKeys: number(2, 10), Kind: fsm.DocumentKind(1 + below(3)), Patch: settings(), Caps: caps(), Drain: below(2) == 0, Suspended: below(8) == 0, CapFields: fsm.CapField(below(64)),
+			MaxKeys: number(2, 10), Kind: fsm.DocumentKind(1 + below(3)), Patch: settings(), Quotas: quotas(), Drain: below(2) == 0, Suspended: below(8) == 0, QuotaFields: fsm.QuotaField(below(64)),
 		}
 		if rules > 0 {
 			c.AtMs = nowMs + int64(below(3_000))

@@ -31,8 +31,8 @@ func TestRules(t *testing.T) {
 
 	r = newRig(t)
 	r.ok(fsm.AdoptRules(fsm.WideSettings, true))
-	founded := fsm.Settings{LeaseTimeoutSeconds: 300, MaxRetries: 10, RetentionSeconds: 345_600}
-	if got := settingsOf(r.ok(fsm.Command{Op: fsm.OpCreateQueue, Queue: "a"})); got != founded {
+	bootstrapped := fsm.Settings{LeaseTimeoutSeconds: 300, MaxRetries: 10, RetentionSeconds: 345_600}
+	if got := settingsOf(r.ok(fsm.Command{Op: fsm.OpCreateQueue, Queue: "a"})); got != bootstrapped {
 		t.Errorf("defaults of a cluster that was founded with the version: %+v", got)
 	}
 }

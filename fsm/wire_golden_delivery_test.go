@@ -69,7 +69,7 @@ func deliveryResults() []namedResult {
 			{ID: id, Moves: 1, CreatedAtMs: atMs, Envelope: fullEnvelope, Reason: "timeout", Origin: origin}, {ID: id, Moves: 3, CreatedAtMs: atMs, FirstReceivedAtMs: atMs},
 		}}},
 		{"receive key spent", fsm.Result{Code: fsm.CodeReceiveKeySpent}},
-		{"sent in order until full", fsm.Result{Code: fsm.CodeSpoolFull, Cap: fsm.CapMessages, Max: 300, Sent: []fsm.Sent{{ID: id, Duplicate: true}, {ID: id}}}},
+		{"sent in order until full", fsm.Result{Code: fsm.CodeSpoolFull, Quota: fsm.QuotaMessages, Max: 300, Sent: []fsm.Sent{{ID: id, Duplicate: true}, {ID: id}}}},
 		{"duplicate with its holder", fsm.Result{Code: fsm.CodeDuplicate, Holder: alice}},
 		{"stale but stored", fsm.Result{Code: fsm.CodeStaleToken, Stored: true}},
 		{"stored after a collision", fsm.Result{ID: id, Collision: true}},

@@ -104,10 +104,10 @@ func queueCommands() []namedCommand {
 	}
 	return []namedCommand{
 		{"init", fsm.Command{Op: fsm.OpInit, Secret: aSecret(), ClusterID: "cluster-1"}},
-		{"set caps", in(fsm.OpSetCaps, fsm.Command{Suspended: true, Caps: fsm.Caps{
+		{"set caps", in(fsm.OpSetQuotas, fsm.Command{Suspended: true, Quotas: fsm.Quotas{
 			MaxMessages: 1_000_000, MaxDataBytes: 1 << 40, MaxDedupKeys: 2_000, MaxQueues: 300, MaxRetentionSeconds: 86_400,
 		}})},
-		{"set no caps", in(fsm.OpSetCaps, fsm.Command{})},
+		{"set no caps", in(fsm.OpSetQuotas, fsm.Command{})},
 		{"create", in(fsm.OpCreateQueue, fsm.Command{Queue: "orders", Patch: fsm.FullPatch(someSettings)})},
 		{"create with defaults", in(fsm.OpCreateQueue, fsm.Command{Queue: "orders"})},
 		{"update lease timeout", in(fsm.OpUpdateQueue, fsm.Command{Queue: "o", Patch: fsm.Patch{Set: fsm.FieldLeaseTimeout, To: fsm.Settings{LeaseTimeoutSeconds: 300}}})},
@@ -159,10 +159,10 @@ func spoolCommands() []namedCommand {
 		c.Op, c.Spool = op, "team-a"
 		return c
 	}
-	caps := fsm.Caps{MaxMessages: 1_000_000, MaxDataBytes: 1 << 40, MaxDedupKeys: 2_000, MaxQueues: 300, MaxRetentionSeconds: 86_400}
+	quotas := fsm.Quotas{MaxMessages: 1_000_000, MaxDataBytes: 1 << 40, MaxDedupKeys: 2_000, MaxQueues: 300, MaxRetentionSeconds: 86_400}
 	return []namedCommand{
-		{"create spool", of(fsm.OpCreateSpool, fsm.Command{Caps: caps, Suspended: true})},
-		{"update spool", of(fsm.OpUpdateSpool, fsm.Command{CapFields: fsm.FieldMaxRetention | fsm.FieldSuspended, Caps: fsm.Caps{MaxRetentionSeconds: 3_600}})},
+		{"create spool", of(fsm.OpCreateSpool, fsm.Command{Quotas: quotas, Suspended: true})},
+		{"update spool", of(fsm.OpUpdateSpool, fsm.Command{QuotaFields: fsm.FieldMaxRetention | fsm.FieldSuspended, Quotas: fsm.Quotas{MaxRetentionSeconds: 3_600}})},
 		{"delete spool", of(fsm.OpDeleteSpool, fsm.Command{})},
 	}
 }
@@ -286,12 +286,12 @@ func everyResult() []namedResult {
 		{"renewed", fsm.Result{LeaseExpiresAtMs: 1_700_000_030_123}},
 		{"created", fsm.Result{Queue: info}},
 		{"rate limited", fsm.Result{Code: fsm.CodeRateLimited, RetryAfterMs: 1_500}},
-		{"spool full", fsm.Result{Code: fsm.CodeSpoolFull, Cap: fsm.CapDataBytes, Max: 1 << 40}},
+		{"spool full", fsm.Result{Code: fsm.CodeSpoolFull, Quota: fsm.QuotaDataBytes, Max: 1 << 40}},
 		{"retention limit", fsm.Result{Code: fsm.CodeRetentionLimit, Max: 86_400}},
 		{"stale token", fsm.Result{Code: fsm.CodeStaleToken}},
 		{"not initialised", fsm.Result{Code: fsm.CodeNotInitialised}},
 		{"everything", fsm.Result{
-			Code: 255, Cap: 3, ID: fsm.MessageID{Queue: 1, Message: 2}, Moves: 3, Retries: 4, LeaseExpiresAtMs: 5, RetryAfterMs: 6,
+			Code: 255, Quota: 3, ID: fsm.MessageID{Queue: 1, Message: 2}, Moves: 3, Retries: 4, LeaseExpiresAtMs: 5, RetryAfterMs: 6,
 			Max: 7, Payload: "8", Queue: info, Deliveries: someDeliveries[:1],
 		}},
 		{"put", fsm.Result{Version: 300}},
@@ -301,7 +301,7 @@ func everyResult() []namedResult {
 		{"claim lost", fsm.Result{Code: fsm.CodeClaimLost}},
 		{"channel full", fsm.Result{Code: fsm.CodeChannelFull, Max: 1_000}},
 		{"spool", fsm.Result{Spool: &fsm.SpoolInfo{
-			Name: "team-a", Caps: fsm.Caps{MaxMessages: 300, MaxDataBytes: 1 << 40, MaxDedupKeys: 5, MaxQueues: 6, MaxRetentionSeconds: 3_600},
+			Name: "team-a", Quotas: fsm.Quotas{MaxMessages: 300, MaxDataBytes: 1 << 40, MaxDedupKeys: 5, MaxQueues: 6, MaxRetentionSeconds: 3_600},
 			Suspended: true, Queues: 1, Messages: 200, DataBytes: 1 << 30, DedupKeys: 4,
 		}}},
 		{"spool not empty", fsm.Result{Code: fsm.CodeSpoolNotEmpty}},
@@ -369,7 +369,7 @@ func TestGoldenState(t *testing.T) {
 	receive := fsm.Command{Op: fsm.OpReceive, Spool: fsm.DefaultSpool, Queue: "q"}
 	lines = append(lines, goldenLine{"nothing", fmt.Sprintf("%016x", m.Hash())})
 	step("init", 1_000, fsm.Command{Op: fsm.OpInit, Secret: aSecret(), ClusterID: "cluster-1"})
-	step("caps", 1_000, fsm.Command{Op: fsm.OpSetCaps, Spool: fsm.DefaultSpool, Caps: fsm.Caps{MaxMessages: 9}})
+	step("caps", 1_000, fsm.Command{Op: fsm.OpSetQuotas, Spool: fsm.DefaultSpool, Quotas: fsm.Quotas{MaxMessages: 9}})
 	step("create", 2_000, fsm.Command{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: "q", Patch: fsm.FullPatch(settings)})
 	step("send", 3_000, keyed, keyed)
 	step("receive", 4_000, receive, receive)

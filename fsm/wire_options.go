@@ -86,7 +86,7 @@ func appendOptions(dst []byte, c *Command, set optionSet) []byte {
 		dst = binary.AppendUvarint(dst, uint64(c.Slots))
 	}
 	if set&optMaxSchedules != 0 {
-		dst = binary.AppendUvarint(dst, c.Caps.MaxSchedules)
+		dst = binary.AppendUvarint(dst, c.Quotas.MaxSchedules)
 	}
 	return dst
 }
@@ -187,7 +187,7 @@ func (d *decoder) options(c *Command) {
 		c.Slots = d.Uint32()
 	}
 	if set&optMaxSchedules != 0 {
-		c.Caps.MaxSchedules = d.Uvarint()
+		c.Quotas.MaxSchedules = d.Uvarint()
 	}
 	d.expect(set != 0 && set == c.options())
 }
@@ -285,7 +285,7 @@ func appendExtension(dst []byte, r *Result) []byte {
 	}
 	if r.hasSchedules() {
 		dst[end] |= endsWithSchedules
-		dst = binary.AppendUvarint(binary.AppendUvarint(dst, r.Spool.Caps.MaxSchedules), r.Spool.Schedules)
+		dst = binary.AppendUvarint(binary.AppendUvarint(dst, r.Spool.Quotas.MaxSchedules), r.Spool.Schedules)
 	}
 	return dst
 }
@@ -303,7 +303,7 @@ const (
 )
 
 func (r *Result) hasSchedules() bool {
-	return r.Spool != nil && (r.Spool.Caps.MaxSchedules > 0 || r.Spool.Schedules > 0)
+	return r.Spool != nil && (r.Spool.Quotas.MaxSchedules > 0 || r.Spool.Schedules > 0)
 }
 
 func (r *Result) hasPriorities() bool {
@@ -359,7 +359,7 @@ func (d *decoder) extension(r *Result) {
 		d.expect(r.hasPriorities())
 	}
 	if end&endsWithSchedules != 0 && r.Spool != nil {
-		r.Spool.Caps.MaxSchedules = d.Uvarint()
+		r.Spool.Quotas.MaxSchedules = d.Uvarint()
 		r.Spool.Schedules = d.Uvarint()
 	}
 	d.expect(r.hasSchedules() == (end&endsWithSchedules != 0))

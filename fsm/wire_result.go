@@ -30,7 +30,7 @@ func AppendResult(dst []byte, r *Result) []byte {
 	if r.Moves != 0 || r.Retries != 0 || r.LeaseExpiresAtMs != 0 || r.CreatedAtMs != 0 {
 		parts |= resultLease
 	}
-	if r.Cap != 0 || r.Max != 0 || r.RetryAfterMs != 0 {
+	if r.Quota != 0 || r.Max != 0 || r.RetryAfterMs != 0 {
 		parts |= resultLimit
 	}
 	if r.Payload != "" {
@@ -60,7 +60,7 @@ func AppendResult(dst []byte, r *Result) []byte {
 		dst = binary.AppendUvarint(dst, uint64(r.LeaseExpiresAtMs))
 	}
 	if parts&resultLimit != 0 {
-		dst = append(dst, byte(r.Cap))
+		dst = append(dst, byte(r.Quota))
 		dst = binary.AppendUvarint(dst, r.Max)
 		dst = binary.AppendUvarint(dst, uint64(r.RetryAfterMs))
 	}
@@ -157,8 +157,8 @@ func (d *decoder) result(r *Result) {
 		d.expect(r.Moves != 0 || r.Retries != 0 || r.LeaseExpiresAtMs != 0 || r.CreatedAtMs != 0)
 	}
 	if parts&resultLimit != 0 {
-		r.Cap, r.Max, r.RetryAfterMs = CapKind(d.Byte()), d.Uvarint(), d.Int63()
-		d.expect(r.Cap != 0 || r.Max != 0 || r.RetryAfterMs != 0)
+		r.Quota, r.Max, r.RetryAfterMs = QuotaKind(d.Byte()), d.Uvarint(), d.Int63()
+		d.expect(r.Quota != 0 || r.Max != 0 || r.RetryAfterMs != 0)
 	}
 	if parts&resultPayload != 0 {
 		r.Payload = d.payload()
@@ -228,7 +228,7 @@ func (d *decoder) queueInfo() *QueueInfo {
 
 func appendSpoolInfo(dst []byte, s *SpoolInfo) []byte {
 	dst = appendString(dst, s.Name)
-	dst = appendCaps(dst, s.Caps)
+	dst = appendQuotas(dst, s.Quotas)
 	dst = appendBool(dst, s.Suspended)
 	for _, v := range [...]uint64{s.Queues, s.Messages, s.DataBytes, s.DedupKeys} {
 		dst = binary.AppendUvarint(dst, v)
@@ -238,7 +238,7 @@ func appendSpoolInfo(dst []byte, s *SpoolInfo) []byte {
 
 func (d *decoder) spoolInfo() *SpoolInfo {
 	return &SpoolInfo{
-		Name: d.String(MaxNameBytes), Caps: d.caps(), Suspended: d.Bool(),
+		Name: d.String(MaxNameBytes), Quotas: d.quotas(), Suspended: d.Bool(),
 		Queues: d.Uvarint(), Messages: d.Uvarint(), DataBytes: d.Uvarint(), DedupKeys: d.Uvarint(),
 	}
 }

@@ -158,7 +158,7 @@ func TestBatchOutcomes(t *testing.T) {
 	outs := []fsm.Outcome{
 		{Result: fsm.Result{ID: fsm.MessageID{Queue: 1, Message: 2}}},
 		{Result: fsm.Result{Code: fsm.CodeDuplicate, ID: fsm.MessageID{Queue: 1, Message: 1}}},
-		{Result: fsm.Result{Code: fsm.CodeSpoolFull, Cap: fsm.CapMessages, Max: 7}},
+		{Result: fsm.Result{Code: fsm.CodeSpoolFull, Quota: fsm.QuotaMessages, Max: 7}},
 		{Result: fsm.Result{Code: fsm.CodeDedupInFlight}},
 		{Result: fsm.Result{Code: fsm.CodeQueueNotFound}},
 		{Err: fmt.Errorf("no leader at 10.0.0.1: %w", fsm.ErrNotApplied)},

@@ -48,11 +48,11 @@ type Broker interface {
 	// EmptySpool deletes the contents of a suspended spool.
 	EmptySpool(ctx context.Context, spool string) error
 	// Read runs a linearizable query.
-	Read(ctx context.Context, q fsm.Query) (fsm.Answer, error)
+	Read(ctx context.Context, q fsm.Query) (fsm.QueryResult, error)
 	// ReadStale runs a query on this node's own state, which may be out of date.
-	ReadStale(ctx context.Context, q fsm.Query) (fsm.Answer, error)
+	ReadStale(ctx context.Context, q fsm.Query) (fsm.QueryResult, error)
 	// History returns past statistics of a spool and its queues.
-	History(ctx context.Context, q history.Query) (history.Answer, error)
+	History(ctx context.Context, q history.Query) (history.Result, error)
 	// Documents returns the configuration documents of a kind, such as API keys or channels, from this node's
 	// own state, which may be out of date. The returned Go channel is closed as soon as one of the documents
 	// may have changed.

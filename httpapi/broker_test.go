@@ -137,7 +137,7 @@ func (b *localBroker) AwaitKey(spool, queue string, _ fsm.Fingerprint, wake func
 	return b.Await(spool, queue, wake)
 }
 
-func (b *localBroker) Read(_ context.Context, q fsm.Query) (fsm.Answer, error) {
+func (b *localBroker) Read(_ context.Context, q fsm.Query) (fsm.QueryResult, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if q.Light() {
@@ -146,12 +146,12 @@ func (b *localBroker) Read(_ context.Context, q fsm.Query) (fsm.Answer, error) {
 	return b.machine.ImageAt(b.nowMs).Read(q), nil
 }
 
-func (b *localBroker) ReadStale(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
+func (b *localBroker) ReadStale(ctx context.Context, q fsm.Query) (fsm.QueryResult, error) {
 	return b.Read(ctx, q)
 }
 
-func (b *localBroker) History(context.Context, history.Query) (history.Answer, error) {
-	return history.Answer{}, nil
+func (b *localBroker) History(context.Context, history.Query) (history.Result, error) {
+	return history.Result{}, nil
 }
 
 func (b *localBroker) Sealer() (fsm.Sealer, bool) {
@@ -191,8 +191,8 @@ type fakeBroker struct {
 	receives int
 
 	result    fsm.Result
-	answer    fsm.Answer
-	past      history.Answer
+	answer    fsm.QueryResult
+	past      history.Result
 	histories []history.Query
 	err       error
 	onDo      func(fsm.Command) (fsm.Result, error)
@@ -275,18 +275,18 @@ func (b *fakeBroker) AwaitKey(spool, queue string, _ fsm.Fingerprint, wake func(
 	return b.Await(spool, queue, wake)
 }
 
-func (b *fakeBroker) Read(_ context.Context, q fsm.Query) (fsm.Answer, error) {
+func (b *fakeBroker) Read(_ context.Context, q fsm.Query) (fsm.QueryResult, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.queries = append(b.queries, q)
 	return b.answer, b.err
 }
 
-func (b *fakeBroker) ReadStale(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
+func (b *fakeBroker) ReadStale(ctx context.Context, q fsm.Query) (fsm.QueryResult, error) {
 	return b.Read(ctx, q)
 }
 
-func (b *fakeBroker) History(_ context.Context, q history.Query) (history.Answer, error) {
+func (b *fakeBroker) History(_ context.Context, q history.Query) (history.Result, error) {
 	b.histories = append(b.histories, q)
 	return b.past, b.err
 }

@@ -146,8 +146,8 @@ func (b restartedBroker) Ready() error {
 	return nil
 }
 
-func (b restartedBroker) Read(context.Context, fsm.Query) (fsm.Answer, error) {
-	return fsm.Answer{}, b.noLeader
+func (b restartedBroker) Read(context.Context, fsm.Query) (fsm.QueryResult, error) {
+	return fsm.QueryResult{}, b.noLeader
 }
 
 func TestARestartedNodeWaitsForATicket(t *testing.T) {

@@ -77,7 +77,7 @@ func deliver(c *request) *problem {
 	duplicate := errors.As(err, &repeat) && repeat.Kind == channel.KindDuplicate
 	if duplicate && (basic || repeat.Status == http.StatusOK) {
 		c.outcome = outcomeDuplicate
-		c.respondDelivery(&channel.Answer{Empty: d.Answer.Empty}, repeat.Message+"\n")
+		c.respondDelivery(&channel.Response{Empty: d.Response.Empty}, repeat.Message+"\n")
 		return nil
 	}
 	if repeat != nil && (repeat.Kind == channel.KindBadKey || repeat.Kind == channel.KindKeyReused || repeat.Status == http.StatusConflict) {
@@ -89,7 +89,7 @@ func deliver(c *request) *problem {
 	if err != nil {
 		return problemOfDelivery(err)
 	}
-	c.respondDelivery(&d.Answer, string(body))
+	c.respondDelivery(&d.Response, string(body))
 	return nil
 }
 
@@ -114,7 +114,7 @@ func (c *request) authorizeDelivery() (p *problem) {
 // respondDelivery responds to a request that a channel has processed. It forwards the response that one of
 // the channel's steps received. The arguments hold only those parts of that response that the channel is
 // configured to return.
-func (c *request) respondDelivery(a *channel.Answer, body string) {
+func (c *request) respondDelivery(a *channel.Response, body string) {
 	if a.Empty {
 		_ = c.respondBody(http.StatusOK, echo.MIMETextPlain, "")
 		return

@@ -172,18 +172,18 @@ func deleteDocument(c *request) *problem {
 }
 
 func getDocument(c *request) *problem {
-	answer, p := c.read(fsm.Query{Kind: fsm.QueryDocument, Document: c.op.documentKind, Name: c.document})
+	result, p := c.read(fsm.Query{Kind: fsm.QueryDocument, Document: c.op.documentKind, Name: c.document})
 	if p != nil {
 		return p
 	}
-	c.respondJSON(http.StatusOK, c.documentOf(&answer.Documents[0]))
+	c.respondJSON(http.StatusOK, c.documentOf(&result.Documents[0]))
 	return nil
 }
 
 func listDocuments(c *request) *problem {
 	return respondInParts(c, func(after string, limit int) (page[documentJSON], *problem) {
-		answer, p := c.read(fsm.Query{Kind: fsm.QueryDocuments, Document: c.op.documentKind, Limit: limit, After: after, MaxBytes: partBytes})
-		return pageOf(answer.Documents, answer.More, c.documentOf, func(d *fsm.DocumentInfo) string { return d.Name }), p
+		result, p := c.read(fsm.Query{Kind: fsm.QueryDocuments, Document: c.op.documentKind, Limit: limit, After: after, MaxBytes: partBytes})
+		return pageOf(result.Documents, result.More, c.documentOf, func(d *fsm.DocumentInfo) string { return d.Name }), p
 	})
 }
 

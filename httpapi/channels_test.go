@@ -338,7 +338,7 @@ func TestPutThatCannotBeReadBack(t *testing.T) {
 	stored := func(fsm.Command) (fsm.Result, error) { return fsm.Result{Version: 1}, nil }
 	for name, b := range map[string]*fakeBroker{
 		"no answer": {onDo: stored, err: fsm.ErrNotApplied},
-		"gone":      {onDo: stored, answer: fsm.Answer{Code: fsm.CodeDocumentNotFound}},
+		"gone":      {onDo: stored, answer: fsm.QueryResult{Code: fsm.CodeDocumentNotFound}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newTestServer(t, b, func(c *Config) { c.Channels = fakeChannels{} })

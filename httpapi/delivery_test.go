@@ -347,7 +347,7 @@ func TestRedriveAndRecovery(t *testing.T) {
 }
 
 func TestStatsShowWaitingReceives(t *testing.T) {
-	s := newTestServer(t, &fakeBroker{answer: fsm.Answer{Queues: []fsm.QueueStats{{QueueInfo: someQueue, Stats: fsm.Stats{WaitingConsumers: 3}}}}})
+	s := newTestServer(t, &fakeBroker{answer: fsm.QueryResult{Queues: []fsm.QueueStats{{QueueInfo: someQueue, Stats: fsm.Stats{WaitingConsumers: 3}}}}})
 	if got := queueStats(t, s, testQueue).WaitingReceives; got != 3 {
 		t.Errorf("waitingReceives is %d, want 3", got)
 	}

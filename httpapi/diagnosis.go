@@ -30,20 +30,20 @@ type troubledQueueJSON struct {
 }
 
 func listTroubles(c *request) *problem {
-	answer, p := c.read(fsm.Query{Kind: fsm.QueryDiagnosis, Names: c.query.queues})
+	result, p := c.read(fsm.Query{Kind: fsm.QueryDiagnosis, Names: c.query.queues})
 	if p != nil {
 		return p
 	}
 	out := page[troubleJSON]{Items: []troubleJSON{}}
-	for _, e := range c.explainSpool(&answer) {
+	for _, e := range c.explainSpool(&result) {
 		out.Items = append(out.Items, troubleJSON{Explanation: e})
 	}
-	for _, t := range answer.Diagnosis.Troubles {
+	for _, t := range result.Diagnosis.Troubles {
 		item := troubleJSON{Explanation: explain.Cause(&t.Findings[0]), QueueCount: t.QueueCount}
 		for _, f := range t.Findings {
 			queue := troubledQueueJSON{Name: f.Queue, Count: f.Count}
 			if f.SinceMs != 0 {
-				queue.Seconds = (answer.Diagnosis.AtMs - f.SinceMs) / 1000
+				queue.Seconds = (result.Diagnosis.AtMs - f.SinceMs) / 1000
 			}
 			item.Queues = append(item.Queues, queue)
 		}
@@ -53,28 +53,28 @@ func listTroubles(c *request) *problem {
 	return nil
 }
 
-func (c *request) explainSpool(a *fsm.Answer) []explain.Explanation {
+func (c *request) explainSpool(a *fsm.QueryResult) []explain.Explanation {
 	return explain.Spool(&a.Spools[0], a.Diagnosis, c.seesHiddenSettings())
 }
 
 // causesOf explains why the messages of a queue wait, and then what is wrong with its spool. It returns nil if
 // it cannot tell, because the queue is worth showing without the causes.
 func (c *request) causesOf(q *fsm.QueueStats) []causeJSON {
-	answer, p := c.read(fsm.Query{Kind: fsm.QueryDiagnosis, Queue: c.queue})
+	result, p := c.read(fsm.Query{Kind: fsm.QueryDiagnosis, Queue: c.queue})
 	if p != nil {
 		return nil
 	}
 	c.query.handle = c.loadSealer()
 	causes := []causeJSON{}
-	for _, t := range answer.Diagnosis.Troubles {
+	for _, t := range result.Diagnosis.Troubles {
 		f := &t.Findings[0]
-		cause := causeJSON{Explanation: explain.Finding(f, q, answer.Diagnosis.AtMs)}
+		cause := causeJSON{Explanation: explain.Finding(f, q, result.Diagnosis.AtMs)}
 		if f.Message != nil {
 			cause.Message = new(c.messageOf(f.Message))
 		}
 		causes = append(causes, cause)
 	}
-	for _, e := range c.explainSpool(&answer) {
+	for _, e := range c.explainSpool(&result) {
 		causes = append(causes, causeJSON{Explanation: e})
 	}
 	return causes

@@ -59,13 +59,13 @@ func TestAReadKeyLearnsOfAFullSpoolButNotItsQuota(t *testing.T) {
 }
 
 func TestAFullClusterIsATrouble(t *testing.T) {
-	answer := fsm.Answer{Spools: []fsm.SpoolInfo{{Name: "default"}}, Diagnosis: &fsm.Diagnosis{Lacking: fsm.OnDisk}}
-	wantText(t, do(newTestServer(t, &fakeBroker{answer: answer}), "GET", testTroubles, "").Body.String(), "too little disk space")
+	result := fsm.QueryResult{Spools: []fsm.SpoolInfo{{Name: "default"}}, Diagnosis: &fsm.Diagnosis{Lacking: fsm.OnDisk}}
+	wantText(t, do(newTestServer(t, &fakeBroker{answer: result}), "GET", testTroubles, "").Body.String(), "too little disk space")
 }
 
 func TestFullMemoryForKeysIsATrouble(t *testing.T) {
-	answer := fsm.Answer{Spools: []fsm.SpoolInfo{{Name: "default"}}, Diagnosis: &fsm.Diagnosis{MostKeys: "orders", LacksKeyMemory: true}}
-	wantText(t, do(newTestServer(t, &fakeBroker{answer: answer}), "GET", testTroubles, "").Body.String(), "rejected for the queue orders of spool default")
+	result := fsm.QueryResult{Spools: []fsm.SpoolInfo{{Name: "default"}}, Diagnosis: &fsm.Diagnosis{MostKeys: "orders", LacksKeyMemory: true}}
+	wantText(t, do(newTestServer(t, &fakeBroker{answer: result}), "GET", testTroubles, "").Body.String(), "rejected for the queue orders of spool default")
 }
 
 func TestSearchMessages(t *testing.T) {

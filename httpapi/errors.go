@@ -282,17 +282,17 @@ func problemRateLimited(retryAfterMs int64) *problem {
 }
 
 // quotaNames are the names of a spool's quotas in responses.
-var quotaNames = [...]string{fsm.CapMessages: "messages", fsm.CapDataBytes: "dataBytes", fsm.CapDedupKeys: "dedupKeys"}
+var quotaNames = [...]string{fsm.QuotaMessages: "messages", fsm.QuotaDataBytes: "dataBytes", fsm.QuotaDedupKeys: "dedupKeys"}
 
 // quotaName returns the name of a quota in responses, or "" for a quota that a later version introduced.
-func quotaName(quota fsm.CapKind) string {
+func quotaName(quota fsm.QuotaKind) string {
 	if int(quota) < len(quotaNames) {
 		return quotaNames[quota]
 	}
 	return ""
 }
 
-func problemSpoolFull(quota fsm.CapKind, limit uint64) *problem {
+func problemSpoolFull(quota fsm.QuotaKind, limit uint64) *problem {
 	name := quotaName(quota)
 	return &problem{status: 507, kind: "spool_full", details: map[string]any{"limit": name, "max": limit},
 		message: fmt.Sprintf("The spool has reached its quota of %d %s, so the message was not stored. Consume messages, wait for some to expire or raise the quota, and then retry.", limit, name)}
@@ -370,7 +370,7 @@ func problemOfResult(r *fsm.Result, queue string) *problem {
 		if full := r.FullNode(); full != nil {
 			return problemNodeFull(full, r.Max)
 		}
-		return problemSpoolFull(r.Cap, r.Max)
+		return problemSpoolFull(r.Quota, r.Max)
 	case fsm.CodeRetentionLimit:
 		return problemRetention(r.Max)
 	case fsm.CodeQueueLimit:

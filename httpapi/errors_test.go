@@ -56,10 +56,10 @@ func TestProblemsOfResults(t *testing.T) {
 		{name: "stale handle", request: post(spool+"/discard", handle), result: fsm.Result{Code: fsm.CodeStaleToken}, status: 410, kind: "stale_token"},
 		{name: "rate limited", request: method("POST", testQueue+"/recv"), result: fsm.Result{Code: fsm.CodeRateLimited, RetryAfterMs: 2001}, status: 429, kind: "rate_limited", retry: "3"},
 		{name: "rate limited, nearly over", request: method("POST", testQueue+"/recv"), result: fsm.Result{Code: fsm.CodeRateLimited}, status: 429, kind: "rate_limited", retry: "1"},
-		{name: "full of messages", request: send(), result: fsm.Result{Code: fsm.CodeSpoolFull, Cap: fsm.CapMessages, Max: 5}, status: 507, kind: "spool_full", details: map[string]any{"limit": "messages", "max": 5.0}},
-		{name: "full of bytes", request: send(), result: fsm.Result{Code: fsm.CodeSpoolFull, Cap: fsm.CapDataBytes, Max: 6}, status: 507, kind: "spool_full", details: map[string]any{"limit": "dataBytes", "max": 6.0}},
+		{name: "full of messages", request: send(), result: fsm.Result{Code: fsm.CodeSpoolFull, Quota: fsm.QuotaMessages, Max: 5}, status: 507, kind: "spool_full", details: map[string]any{"limit": "messages", "max": 5.0}},
+		{name: "full of bytes", request: send(), result: fsm.Result{Code: fsm.CodeSpoolFull, Quota: fsm.QuotaDataBytes, Max: 6}, status: 507, kind: "spool_full", details: map[string]any{"limit": "dataBytes", "max": 6.0}},
 		{name: "a node is full", request: send(), result: (&fsm.FullNode{Name: "n2", On: fsm.OnMemory}).Refusal(), status: 507, kind: "node_full", details: map[string]any{"node": "n2", "limit": "memory"}},
-		{name: "full of keys", request: send(), result: fsm.Result{Code: fsm.CodeSpoolFull, Cap: fsm.CapDedupKeys, Max: 7}, status: 507, kind: "spool_full", details: map[string]any{"limit": "dedupKeys", "max": 7.0}},
+		{name: "full of keys", request: send(), result: fsm.Result{Code: fsm.CodeSpoolFull, Quota: fsm.QuotaDedupKeys, Max: 7}, status: 507, kind: "spool_full", details: map[string]any{"limit": "dedupKeys", "max": 7.0}},
 		{name: "not initialised", request: send(), result: fsm.Result{Code: fsm.CodeNotInitialised}, status: 503, retry: "1"},
 		{name: "code of a later version", request: send(), result: fsm.Result{Code: 200}, status: 500, kind: "operation_unconfirmed"},
 
@@ -117,7 +117,7 @@ func TestRejectedReads(t *testing.T) {
 		{"POST", spool + "/inspect", []string{headerHandle, sealed(fsm.Handle)}, fsm.CodeStaleToken, 410, "stale_token"},
 	}
 	for _, test := range tests {
-		s := newTestServer(t, &fakeBroker{answer: fsm.Answer{Code: test.code}})
+		s := newTestServer(t, &fakeBroker{answer: fsm.QueryResult{Code: test.code}})
 		wantProblem(t, do(s, test.method, test.target, "", test.h...), test.status, test.kind)
 	}
 }

@@ -11,7 +11,7 @@ import (
 
 // AppendExported appends a message as the JSON object that "spoolraft send --batch" reads. The argument is the
 // loaded answer to an [fsm.QueryInspect].
-func AppendExported(b []byte, a *fsm.Answer) []byte {
+func AppendExported(b []byte, a *fsm.QueryResult) []byte {
 	m := &a.Messages[0]
 	e := batch.Exported{
 		Delivery: fsm.Delivery{
@@ -29,8 +29,8 @@ func AppendExported(b []byte, a *fsm.Answer) []byte {
 
 // StableID returns the stable id of an inspected message as the API writes it. For a stored state without
 // stable ids, that is the id that the message gets in an upgrade.
-func StableID(a *fsm.Answer) string { return format.StableUUID(stableIDOf(a)).String() }
+func StableID(a *fsm.QueryResult) string { return format.StableUUID(stableIDOf(a)).String() }
 
-func stableIDOf(a *fsm.Answer) fsm.StableID {
+func stableIDOf(a *fsm.QueryResult) fsm.StableID {
 	return cmp.Or(a.StableID, fsm.EarlierID(a.Messages[0].ID, a.Messages[0].Origin))
 }

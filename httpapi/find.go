@@ -63,11 +63,11 @@ func findMessages(c *request) *problem {
 	if c.send.Keyed {
 		lookUp = c.lookUpKey
 	}
-	answer, p := lookUp()
+	result, p := lookUp()
 	if p != nil {
 		return p
 	}
-	c.respondJSON(http.StatusOK, pageOf(answer.Found, false, c.foundOf, nil))
+	c.respondJSON(http.StatusOK, pageOf(result.Found, false, c.foundOf, nil))
 	return nil
 }
 
@@ -80,15 +80,15 @@ func findTrail(c *request) *problem {
 	if c.send.Keyed {
 		search = c.trailOfKey
 	}
-	answer, p := search()
+	result, p := search()
 	if p != nil {
 		return p
 	}
-	out := searchJSON{page: pageOf(answer.Found, false, c.foundOf, nil), OtherCopiesAcked: answer.OtherCopiesAcked}
-	for i := range answer.LostCopies {
-		out.LostCopies = append(out.LostCopies, c.foundOf(&answer.LostCopies[i]))
+	out := searchJSON{page: pageOf(result.Found, false, c.foundOf, nil), OtherCopiesAcked: result.OtherCopiesAcked}
+	for i := range result.LostCopies {
+		out.LostCopies = append(out.LostCopies, c.foundOf(&result.LostCopies[i]))
 	}
-	for _, p := range answer.Publishes {
+	for _, p := range result.Publishes {
 		out.Publishes = append(out.Publishes, foundPublishJSON{p.Topic, format.ID(p.ID), format.Time(p.AtMs), format.OptionalTime(p.KeyFreeAtMs)})
 	}
 	c.respondJSON(http.StatusOK, out)
@@ -106,7 +106,7 @@ func (c *request) prepareSearch() *problem {
 	return nil
 }
 
-func (c *request) lookUpID() (fsm.Answer, *problem) {
+func (c *request) lookUpID() (fsm.QueryResult, *problem) {
 	q := fsm.Query{Kind: fsm.QueryFind, Message: c.query.id}
 	if c.query.stableID {
 		q.Kind = fsm.QueryFindStable
@@ -115,40 +115,40 @@ func (c *request) lookUpID() (fsm.Answer, *problem) {
 }
 
 // lookUpKey returns the messages and the publishes that were sent with the key.
-func (c *request) lookUpKey() (all fsm.Answer, _ *problem) {
+func (c *request) lookUpKey() (all fsm.QueryResult, _ *problem) {
 	for q, more := (fsm.Query{Kind: fsm.QueryFindKey, Key: c.send.Key, Limit: queuesPerSearch}), true; more; more = q.After != "" {
-		answer, p := c.read(q)
+		result, p := c.read(q)
 		if p != nil {
-			return fsm.Answer{}, p
+			return fsm.QueryResult{}, p
 		}
-		all.Found, all.Publishes, q.After = append(all.Found, answer.Found...), append(all.Publishes, answer.Publishes...), answer.Next
-		all.FromChannels = append(all.FromChannels, answer.FromChannels...)
+		all.Found, all.Publishes, q.After = append(all.Found, result.Found...), append(all.Publishes, result.Publishes...), result.Next
+		all.FromChannels = append(all.FromChannels, result.FromChannels...)
 	}
 	return all, nil
 }
 
 // trailOfID follows a message on a copy of the state, unless the live state has it under that id.
-func (c *request) trailOfID() (fsm.Answer, *problem) {
+func (c *request) trailOfID() (fsm.QueryResult, *problem) {
 	id := c.query.id
 	if !c.query.stableID {
-		answer, p := c.lookUpID()
-		if inPlace := len(answer.Found) > 0 && answer.Found[0].State != fsm.AnyState; inPlace || p != nil {
-			return answer, p
+		result, p := c.lookUpID()
+		if inPlace := len(result.Found) > 0 && result.Found[0].State != fsm.AnyState; inPlace || p != nil {
+			return result, p
 		}
 	}
-	answer, p := c.follow([]fsm.MessageID{id}, c.query.stableID)
-	if len(answer.Found) == 0 {
-		return answer, p
+	result, p := c.follow([]fsm.MessageID{id}, c.query.stableID)
+	if len(result.Found) == 0 {
+		return result, p
 	}
-	if from := answer.Found[0].Publication; from != nil && (from.ID == id || from.StableID == fsm.StableID(id)) {
-		answer.Publishes = []fsm.FoundPublish{{Topic: from.Topic, ID: from.ID, AtMs: from.AtMs}}
+	if from := result.Found[0].Publication; from != nil && (from.ID == id || from.StableID == fsm.StableID(id)) {
+		result.Publishes = []fsm.FoundPublish{{Topic: from.Topic, ID: from.ID, AtMs: from.AtMs}}
 	}
-	return answer, nil
+	return result, nil
 }
 
 // trailOfKey first looks up the key, which only the live state can do quickly. It then follows the messages
 // on a copy of the state, unless all of them are still in place.
-func (c *request) trailOfKey() (fsm.Answer, *problem) {
+func (c *request) trailOfKey() (fsm.QueryResult, *problem) {
 	withKey, p := c.lookUpKey()
 	if p != nil {
 		return withKey, p
@@ -162,29 +162,29 @@ func (c *request) trailOfKey() (fsm.Answer, *problem) {
 		ids, byID[f.ID], allInPlace = append(ids, f.ID), f, allInPlace && f.State != fsm.AnyState
 	}
 	if allInPlace {
-		return fsm.Answer{Found: sent}, nil
+		return fsm.QueryResult{Found: sent}, nil
 	}
 	for _, p := range publishes {
 		ids = append(ids, p.ID)
 	}
-	answer, p := c.follow(ids, false)
-	for i := range answer.Found {
-		if f, keyed := &answer.Found[i], byID[answer.Found[i].ID]; keyed != nil {
+	result, p := c.follow(ids, false)
+	for i := range result.Found {
+		if f, keyed := &result.Found[i], byID[result.Found[i].ID]; keyed != nil {
 			f.CreatedAtMs, f.KeyFreeAtMs, f.StableID = keyed.CreatedAtMs, keyed.KeyFreeAtMs, keyed.StableID
 		}
 	}
-	answer.Publishes = publishes
-	return answer, p
+	result.Publishes = publishes
+	return result, p
 }
 
 // follow reads the trails of messages. It waits for a scan only if they break off.
-func (c *request) follow(ids []fsm.MessageID, stable bool) (fsm.Answer, *problem) {
+func (c *request) follow(ids []fsm.MessageID, stable bool) (fsm.QueryResult, *problem) {
 	q := fsm.Query{Kind: fsm.QueryTrail, IDs: ids, Stable: stable}
-	answer, p := c.read(q)
-	if q.Scan = answer.More; q.Scan {
+	result, p := c.read(q)
+	if q.Scan = result.More; q.Scan {
 		return c.read(q)
 	}
-	return answer, p
+	return result, p
 }
 
 func (c *request) foundOf(f *fsm.Found) foundJSON {

@@ -430,7 +430,7 @@ func TestStatsAndMessages(t *testing.T) {
 func TestSpoolQuotas(t *testing.T) {
 	b := newLocalBroker()
 	s := newTestServer(t, b)
-	b.apply(fsm.Command{Op: fsm.OpSetCaps, Spool: "default", Caps: fsm.Caps{MaxMessages: 1, MaxQueues: 1, MaxRetentionSeconds: 3600}})
+	b.apply(fsm.Command{Op: fsm.OpSetQuotas, Spool: "default", Quotas: fsm.Quotas{MaxMessages: 1, MaxQueues: 1, MaxRetentionSeconds: 3600}})
 	wantProblem(t, do(s, "PUT", testQueue, `{"retentionSeconds":3601}`), 403, "retention_limit")
 	newQueue(t, s, `{"dedupWindowSeconds":60,"retentionSeconds":3600}`)
 	wantProblem(t, do(s, "PUT", spoolURL+"/queues/more", `{"retentionSeconds":3600}`), 403, "queue_limit")
@@ -440,6 +440,6 @@ func TestSpoolQuotas(t *testing.T) {
 		t.Errorf("%v", got.Details)
 	}
 	wantStatus(t, do(s, "POST", testQueue+"/send", "", headerDedupString, "k"), 200)
-	b.apply(fsm.Command{Op: fsm.OpSetCaps, Spool: "default", Suspended: true})
+	b.apply(fsm.Command{Op: fsm.OpSetQuotas, Spool: "default", Suspended: true})
 	wantProblem(t, do(s, "GET", testQueue, ""), 402, "account_suspended")
 }

@@ -10,7 +10,7 @@ import (
 func TestHistory(t *testing.T) {
 	const atMs = 1767323045678
 	levels := []history.Level{{}, {Total: 6, Visible: 2, Pending: 3, Failed: 1, Added: 9, Acked: 3, OldestMs: atMs - 2_000, Nacked: 4, WaitingSinceMs: atMs - 1_000}}
-	b := &fakeBroker{past: history.Answer{TimesMs: []int64{atMs, atMs + 600_000}, Spool: levels, Queues: []history.QueuePast{{Name: "orders", UID: "7", Levels: levels[:2]}}}}
+	b := &fakeBroker{past: history.Result{TimesMs: []int64{atMs, atMs + 600_000}, Spool: levels, Queues: []history.QueuePast{{Name: "orders", UID: "7", Levels: levels[:2]}}}}
 	s := newTestServer(t, b)
 	w := do(s, "GET", spoolURL+"/history?queue=orders&queue=none&period=day", "")
 	wantStatus(t, w, 200)

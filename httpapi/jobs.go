@@ -254,8 +254,8 @@ func expected(s *fsm.Stats, c *fsm.Command) uint64 {
 // countFor returns how many messages of a queue with the given statistics a job will process.
 func (c *request) countFor(command *fsm.Command, counts *fsm.Stats) (_ uint64, p *problem) {
 	if command.ByReason.Text != "" {
-		answer, p := c.readReasons(command.State, command.Tenant, command.ByReason)
-		return answer.Reasons.Messages, p
+		result, p := c.readReasons(command.State, command.Tenant, command.ByReason)
+		return result.Reasons.Messages, p
 	}
 	if command.Tenant != "" {
 		counts, p = c.tenantStats(counts, command.Tenant)
@@ -314,11 +314,11 @@ func putJob(c *request) *problem {
 }
 
 func (c *request) findJob() (*fsm.Job, *problem) {
-	answer, p := c.read(fsm.Query{Kind: fsm.QueryJobs, Queue: c.queue, Name: c.document})
+	result, p := c.read(fsm.Query{Kind: fsm.QueryJobs, Queue: c.queue, Name: c.document})
 	if p != nil {
 		return nil, p
 	}
-	return &answer.Jobs[0], nil
+	return &result.Jobs[0], nil
 }
 
 func getJob(c *request) *problem {
@@ -331,11 +331,11 @@ func getJob(c *request) *problem {
 }
 
 func listJobs(c *request) *problem {
-	answer, p := c.read(fsm.Query{Kind: fsm.QueryJobs, Queue: c.queue})
+	result, p := c.read(fsm.Query{Kind: fsm.QueryJobs, Queue: c.queue})
 	if p != nil {
 		return p
 	}
-	c.respondJSON(http.StatusOK, pageOf(answer.Jobs, false, jobOf, nil))
+	c.respondJSON(http.StatusOK, pageOf(result.Jobs, false, jobOf, nil))
 	return nil
 }
 

@@ -72,12 +72,12 @@ func (c *request) readKeyID() *problem {
 }
 
 func listKeys(c *request) *problem {
-	answer, p := c.read(apikey.ListQuery)
+	result, p := c.read(apikey.ListQuery)
 	if p != nil {
 		return p
 	}
-	out := page[keyJSON]{Items: make([]keyJSON, 0, len(answer.Documents))}
-	for _, d := range answer.Documents {
+	out := page[keyJSON]{Items: make([]keyJSON, 0, len(result.Documents))}
+	for _, d := range result.Documents {
 		if document, ok := apikey.Decode(d); ok {
 			out.Items = append(out.Items, keyOf(d.Name, document))
 		}

@@ -110,11 +110,11 @@ func pageOf[F, T any](found []F, more bool, item func(*F) T, last func(*F) strin
 func queueName(q *fsm.QueueStats) string { return q.Name }
 
 func listQueues(c *request) *problem {
-	answer, p := c.read(fsm.Query{Kind: fsm.QueryQueues, Match: c.query.match, Limit: c.query.limit, After: c.query.afterName})
+	result, p := c.read(fsm.Query{Kind: fsm.QueryQueues, Match: c.query.match, Limit: c.query.limit, After: c.query.afterName})
 	if p != nil {
 		return p
 	}
-	c.respondJSON(http.StatusOK, pageOf(answer.Queues, answer.More, queueOf, queueName))
+	c.respondJSON(http.StatusOK, pageOf(result.Queues, result.More, queueOf, queueName))
 	return nil
 }
 
@@ -128,22 +128,22 @@ func readStats(c *request) *problem {
 	if pageTotals {
 		query.Kind = fsm.QueryQueues
 	}
-	answer, p := c.read(query)
+	result, p := c.read(query)
 	if p != nil {
 		return p
 	}
 	if pageTotals {
 		c.set("Preference-Applied", preferPageTotals)
-		answer.QueueCount, answer.Sum = uint64(len(answer.Queues)), sumOf(answer.Queues, c.s.broker.NowMs())
+		result.QueueCount, result.Sum = uint64(len(result.Queues)), sumOf(result.Queues, c.s.broker.NowMs())
 	}
-	if cutShort := answer.More && len(answer.Queues) < query.Limit; cutShort && len(query.Names) > 0 {
-		c.streamStats(query, &answer)
+	if cutShort := result.More && len(result.Queues) < query.Limit; cutShort && len(query.Names) > 0 {
+		c.streamStats(query, &result)
 		return nil
 	}
 	c.respondJSON(http.StatusOK, spoolStatsJSON{
-		QueueCount: uint64(answer.QueueCount),
-		Stats:      statsOf(&answer.Sum),
-		Queues:     pageOf(answer.Queues, answer.More, queueOf, queueName),
+		QueueCount: uint64(result.QueueCount),
+		Stats:      statsOf(&result.Sum),
+		Queues:     pageOf(result.Queues, result.More, queueOf, queueName),
 	})
 	return nil
 }
@@ -164,15 +164,15 @@ func listMessages(c *request) *problem {
 	if c.query.handle && !c.loadSealer() {
 		return unreadable(fsm.ErrNoState)
 	}
-	answer, p := c.read(c.messagesQuery())
+	result, p := c.read(c.messagesQuery())
 	if p != nil {
 		return p
 	}
-	if p := c.checkCursor(&answer); p != nil {
+	if p := c.checkCursor(&result); p != nil {
 		return p
 	}
 	last := func(m *fsm.MessageInfo) string { return format.ID(m.ID) }
-	c.respondJSON(http.StatusOK, pageOf(answer.Messages, answer.More, c.messageOf, last))
+	c.respondJSON(http.StatusOK, pageOf(result.Messages, result.More, c.messageOf, last))
 	return nil
 }
 
@@ -183,7 +183,7 @@ func (c *request) messagesQuery() fsm.Query {
 	}
 }
 
-func (c *request) checkCursor(a *fsm.Answer) *problem {
+func (c *request) checkCursor(a *fsm.QueryResult) *problem {
 	if after := c.query.afterID; after.Queue != 0 && after.Queue != a.QueueNumber {
 		return badRequest("The query parameter after is the id of a message of another queue")
 	}

@@ -33,7 +33,7 @@ func respondInParts[T any](c *request, read partReader[T]) *problem {
 }
 
 // streamStats responds with statistics whose first part is the answer to the query.
-func (c *request) streamStats(query fsm.Query, first *fsm.Answer) {
+func (c *request) streamStats(query fsm.Query, first *fsm.QueryResult) {
 	pageTotals := query.Kind == fsm.QueryQueues
 	count := first.QueueCount
 	sum := first.Sum
@@ -41,14 +41,14 @@ func (c *request) streamStats(query fsm.Query, first *fsm.Answer) {
 	read := func(after string, limit int) (page[queueJSON], *problem) {
 		query.After = after
 		query.Limit = limit
-		answer, p := c.read(query)
+		result, p := c.read(query)
 		if pageTotals {
-			count += uint64(len(answer.Queues))
-			for i := range answer.Queues {
-				sum.Add(&answer.Queues[i].Stats)
+			count += uint64(len(result.Queues))
+			for i := range result.Queues {
+				sum.Add(&result.Queues[i].Stats)
 			}
 		}
-		return pageOf(answer.Queues, answer.More, queueOf, queueName), p
+		return pageOf(result.Queues, result.More, queueOf, queueName), p
 	}
 	c.stream(func() error {
 		if err := c.writePart(`{"queues":`); err != nil {

@@ -22,10 +22,10 @@ type partsBroker struct {
 	readsLeft int
 }
 
-func (b *partsBroker) Read(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
+func (b *partsBroker) Read(ctx context.Context, q fsm.Query) (fsm.QueryResult, error) {
 	b.readsLeft--
 	if b.readsLeft < 0 {
-		return fsm.Answer{}, fsm.ErrNoLeader
+		return fsm.QueryResult{}, fsm.ErrNoLeader
 	}
 	q.MaxBytes = min(q.MaxBytes, b.maxBytes)
 	return b.sqsBroker.Read(ctx, q)

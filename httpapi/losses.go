@@ -30,11 +30,11 @@ func queueLosses(c *request) *problem {
 	if p != nil {
 		return p
 	}
-	answer, p := c.read(fsm.Query{Kind: fsm.QuerySpool})
+	result, p := c.read(fsm.Query{Kind: fsm.QuerySpool})
 	if p != nil {
 		return p
 	}
-	quota, messages := answer.Spools[0].Caps.MaxRetentionSeconds, int64(q.Stats.Total)
+	quota, messages := result.Spools[0].Quotas.MaxRetentionSeconds, int64(q.Stats.Total)
 	have, want := LossSettings(q.Settings, quota), LossSettings(patch.AppliedTo(q.Settings), quota)
 	return c.respondLosses(loss.OfQueueUpdate(have, want, messages), loss.OfQueueDeletion(have.Window, messages))
 }
@@ -54,11 +54,11 @@ func topicLosses(c *request) *problem {
 	if err != nil {
 		return problemOfInput(err)
 	}
-	answer, p := c.read(fsm.Query{Kind: fsm.QueryTopic, Topic: c.topic})
+	result, p := c.read(fsm.Query{Kind: fsm.QueryTopic, Topic: c.topic})
 	if p != nil {
 		return p
 	}
-	have := answer.Topics[0].Settings.DedupWindowSeconds
+	have := result.Topics[0].Settings.DedupWindowSeconds
 	want := *cmp.Or(patch.DedupWindowSeconds, &have)
 	return c.respondLosses(loss.OfWindow(int(have), int(want)), loss.OfWindow(int(have), 0))
 }
@@ -68,29 +68,29 @@ func spoolLosses(c *request) *problem {
 	if p := readQuotas(c.payload, &change); p != nil {
 		return p
 	}
-	answer, p := c.read(fsm.Query{Kind: fsm.QuerySpool})
+	result, p := c.read(fsm.Query{Kind: fsm.QuerySpool})
 	if p != nil {
 		return p
 	}
-	spool := &answer.Spools[0]
+	spool := &result.Spools[0]
 	schedules, p := c.countSchedules(spool)
 	if p != nil {
 		return p
 	}
 	contents := loss.Contents{Queues: int64(spool.Queues), Messages: int64(spool.Messages), Keys: int64(spool.DedupKeys), Schedules: schedules}
-	have, want := spool.Caps.MaxRetentionSeconds, spool.Caps.MaxRetentionSeconds
-	if change.CapFields&fsm.FieldMaxRetention != 0 {
-		want = change.Caps.MaxRetentionSeconds
+	have, want := spool.Quotas.MaxRetentionSeconds, spool.Quotas.MaxRetentionSeconds
+	if change.QuotaFields&fsm.FieldMaxRetention != 0 {
+		want = change.Quotas.MaxRetentionSeconds
 	}
 	return c.respondLosses(loss.OfSpoolUpdate(int(have), int(want), contents), loss.OfSpoolDeletion(contents))
 }
 
 func channelLosses(c *request) *problem {
-	answer, p := c.read(fsm.Query{Kind: fsm.QueryDocument, Document: fsm.ChannelDocument, Name: c.document})
+	result, p := c.read(fsm.Query{Kind: fsm.QueryDocument, Document: fsm.ChannelDocument, Name: c.document})
 	if p != nil {
 		return p
 	}
-	stored := answer.Documents[0].Document
+	stored := result.Documents[0].Document
 	changed := stored
 	if c.payload != "" {
 		changed, _, p = c.checkDocument()

@@ -258,10 +258,10 @@ func TestInterleavedUploads(t *testing.T) {
 // slowReads also blocks each query, and then fails it.
 type slowReads struct{ slowBroker }
 
-func (b *slowReads) Read(context.Context, fsm.Query) (fsm.Answer, error) {
+func (b *slowReads) Read(context.Context, fsm.Query) (fsm.QueryResult, error) {
 	b.begun <- struct{}{}
 	<-b.let
-	return fsm.Answer{}, fsm.ErrNoLeader
+	return fsm.QueryResult{}, fsm.ErrNoLeader
 }
 
 func TestInspectionsWaitForMemory(t *testing.T) {

@@ -112,7 +112,7 @@ func TestQueryRules(t *testing.T) {
 	}
 	for _, test := range tests {
 		b := &fakeBroker{
-			answer: fsm.Answer{QueueNumber: 1, Queues: []fsm.QueueStats{{QueueInfo: someQueue}}},
+			answer: fsm.QueryResult{QueueNumber: 1, Queues: []fsm.QueueStats{{QueueInfo: someQueue}}},
 		}
 		var h header
 		if strings.Contains(test.target, "/ack") {
@@ -143,7 +143,7 @@ func TestQueriesReachTheBroker(t *testing.T) {
 		{"/v1/spools/s1/queues/q1", fsm.Query{Kind: fsm.QueryQueues, Spool: "s1", Limit: 1, Names: []string{"q1"}}},
 	}
 	for _, test := range tests {
-		b := &fakeBroker{answer: fsm.Answer{QueueNumber: 1, Queues: []fsm.QueueStats{{QueueInfo: someQueue}}}}
+		b := &fakeBroker{answer: fsm.QueryResult{QueueNumber: 1, Queues: []fsm.QueueStats{{QueueInfo: someQueue}}}}
 		wantStatus(t, do(newTestServer(t, b), "GET", test.target, ""), 200)
 		if !reflect.DeepEqual(b.queries[0], test.want) {
 			t.Errorf("%s: %+v, want %+v", test.target, b.queries[0], test.want)

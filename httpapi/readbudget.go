@@ -28,8 +28,8 @@ const (
 	unreservedBytes = 32 << 10
 )
 
-// answerBytes estimates the length of the answer to a query.
-func (s *Server) answerBytes(q fsm.Query) int {
+// resultBytes estimates the length of the answer to a query.
+func (s *Server) resultBytes(q fsm.Query) int {
 	items := max(q.Limit, len(q.IDs), 1)
 	switch q.Kind {
 	case fsm.QueryQueues, fsm.QueryStats:
@@ -77,21 +77,21 @@ func (s *Server) localTopicBytes(q fsm.Query) int {
 	return itemBytes + local.Topics[0].Bytes()
 }
 
-// reserveAnswer waits until there is memory for the answer to a query, and for a response that is made of it.
-func (c *request) reserveAnswer(q fsm.Query) *problem {
+// reserveResult waits until there is memory for the answer to a query, and for a response that is made of it.
+func (c *request) reserveResult(q fsm.Query) *problem {
 	if c.s.responses == nil {
 		return nil
 	}
 	if q.Kind == fsm.QueryInspect { // The payload is written as it is.
 		return c.reserveResponse(c.s.maxPayloadBytes)
 	}
-	return c.reserveResponse(int64(answerCopies*c.s.answerBytes(q)) + matchBytes(q.Match))
+	return c.reserveResponse(int64(answerCopies*c.s.resultBytes(q)) + matchBytes(q.Match))
 }
 
 // reserveTopic reserves the memory to read the request's topic. A handler that reads the topic after it has changed
 // it calls this first, so that a lack of memory leaves the topic unchanged.
 func (c *request) reserveTopic() *problem {
-	return c.reserveAnswer(fsm.Query{Kind: fsm.QueryTopic, Spool: c.spool, Topic: c.topic})
+	return c.reserveResult(fsm.Query{Kind: fsm.QueryTopic, Spool: c.spool, Topic: c.topic})
 }
 
 // reserveResponse waits until the request holds at least so many bytes for its response.
@@ -123,12 +123,12 @@ func (c *request) keepOnly(length int) {
 	c.responseMemory.Set(min(c.responseMemory.Bytes(), int64(length)))
 }
 
-// answerMemory adapts a request to [sqs.Memory].
-type answerMemory request
+// resultMemory adapts a request to [sqs.Memory].
+type resultMemory request
 
 // Reserve implements [sqs.Memory].
-func (c *answerMemory) Reserve(q fsm.Query) error {
-	if (*request)(c).reserveAnswer(q) != nil {
+func (c *resultMemory) Reserve(q fsm.Query) error {
+	if (*request)(c).reserveResult(q) != nil {
 		return errNoMemory
 	}
 	return nil

@@ -23,19 +23,19 @@ type reasonsJSON struct {
 }
 
 func listReasons(c *request) *problem {
-	answer, p := c.readReasons(c.query.state, c.query.tenant, c.query.reason)
+	result, p := c.readReasons(c.query.state, c.query.tenant, c.query.reason)
 	if p != nil {
 		return p
 	}
-	out := reasonsJSON{Items: []reasonJSON{}, Messages: answer.Reasons.Messages, Partial: answer.More, AsOf: formatPoint(answer.Reasons.AsOf)}
-	for _, r := range answer.Reasons.Ranked {
+	out := reasonsJSON{Items: []reasonJSON{}, Messages: result.Reasons.Messages, Partial: result.More, AsOf: formatPoint(result.Reasons.AsOf)}
+	for _, r := range result.Reasons.Ranked {
 		out.Items = append(out.Items, reasonJSON{r.Pattern, r.Messages})
 	}
 	c.respondJSON(http.StatusOK, out)
 	return nil
 }
 
-func (c *request) readReasons(state fsm.MessageState, tenant string, filter fsm.ReasonFilter) (fsm.Answer, *problem) {
+func (c *request) readReasons(state fsm.MessageState, tenant string, filter fsm.ReasonFilter) (fsm.QueryResult, *problem) {
 	return c.read(fsm.Query{Kind: fsm.QueryReasons, Queue: c.queue, State: state, Tenant: tenant, ByReason: filter, Limit: maxRankedReasons, Scan: true})
 }
 

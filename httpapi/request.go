@@ -341,7 +341,7 @@ func targetOf(command *fsm.Command) string {
 // read runs a query. If the request allows a stale read, the query uses this node's local state. If the
 // Broker cannot serve the read, the response is always 503, because a read changes nothing and is safe to
 // retry. A client's disconnect cancels the read only if the query has a regular expression.
-func (c *request) read(q fsm.Query) (fsm.Answer, *problem) {
+func (c *request) read(q fsm.Query) (fsm.QueryResult, *problem) {
 	parent := context.Background()
 	if q.Match != "" {
 		// Matching names against a regular expression can take seconds, so this query is canceled if the client
@@ -349,8 +349,8 @@ func (c *request) read(q fsm.Query) (fsm.Answer, *problem) {
 		parent = c.r.Context()
 	}
 	q.Spool = c.spool
-	if p := c.reserveAnswer(q); p != nil {
-		return fsm.Answer{}, p
+	if p := c.reserveResult(q); p != nil {
+		return fsm.QueryResult{}, p
 	}
 	timeout := brokerTimeout
 	if q.Kind == fsm.QueryInspect {
@@ -364,25 +364,25 @@ func (c *request) read(q fsm.Query) (fsm.Answer, *problem) {
 	}
 	if mayBeFarBehind := c.query.stale && c.s.broker.Ready() != nil; mayBeFarBehind {
 		if p := c.confirmKey(); p != nil {
-			return fsm.Answer{}, p
+			return fsm.QueryResult{}, p
 		}
 	}
-	answer, err := read(ctx, q)
+	result, err := read(ctx, q)
 	if p := problemOfBehind(err); p != nil {
-		return answer, p
+		return result, p
 	}
 	if err != nil {
-		return answer, unreadable(err)
+		return result, unreadable(err)
 	}
-	if p := problemOfDocument(answer.Code, c.op.documentKind, 0); p != nil {
-		return answer, p
+	if p := problemOfDocument(result.Code, c.op.documentKind, 0); p != nil {
+		return result, p
 	}
-	if answer.Code == fsm.CodeTopicNotFound {
-		return answer, problemTopicNotFound(c.topic)
+	if result.Code == fsm.CodeTopicNotFound {
+		return result, problemTopicNotFound(c.topic)
 	}
-	p := problemOfCode(answer.Code, c.queue)
+	p := problemOfCode(result.Code, c.queue)
 	if c.query.stale && p == nil {
-		c.set(headerAppliedIndex, strconv.FormatUint(answer.AppliedIndex, 10))
+		c.set(headerAppliedIndex, strconv.FormatUint(result.AppliedIndex, 10))
 	}
-	return answer, p
+	return result, p
 }

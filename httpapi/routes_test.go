@@ -8,7 +8,7 @@ import (
 )
 
 func TestPaths(t *testing.T) {
-	s := newTestServer(t, &fakeBroker{answer: fsm.Answer{Queues: []fsm.QueueStats{{QueueInfo: someQueue}}}})
+	s := newTestServer(t, &fakeBroker{answer: fsm.QueryResult{Queues: []fsm.QueueStats{{QueueInfo: someQueue}}}})
 	long := strings.Repeat("q", 128)
 	tests := []struct {
 		method, target string

@@ -82,7 +82,7 @@ func (c *request) countSchedules(spool *fsm.SpoolInfo) (n int64, _ *problem) {
 	if isCounted := spool.Schedules > 0; isCounted { // It is 0 during a held upgrade.
 		return int64(spool.Schedules), nil
 	}
-	if p := c.reserveAnswer(fsm.Query{Kind: fsm.QueryDocuments, Limit: fsm.MaxDocuments, MaxBytes: partBytes}); p != nil {
+	if p := c.reserveResult(fsm.Query{Kind: fsm.QueryDocuments, Limit: fsm.MaxDocuments, MaxBytes: partBytes}); p != nil {
 		return 0, p
 	}
 	store := c.schedules()
@@ -110,7 +110,7 @@ func problemScheduleQuota(quota uint64) *problem {
 func (c *request) problemOfSchedule(err error) *problem {
 	if rejected, ok := errors.AsType[*schedule.RejectedError](err); ok {
 		r := &rejected.Result
-		if r.Cap == fsm.CapSchedules {
+		if r.Quota == fsm.QuotaSchedules {
 			return problemScheduleQuota(r.Max)
 		}
 		return cmp.Or(problemOfDocument(r.Code, fsm.ScheduleDocument, r.Max), problemOfResult(r, ""), problemUnconfirmed)
@@ -177,7 +177,7 @@ func findSchedules(c *request) *problem {
 }
 
 func listSchedules(c *request) *problem {
-	if p := c.reserveAnswer(fsm.Query{Kind: fsm.QueryDocuments, Limit: c.query.limit + 1, MaxBytes: partBytes}); p != nil {
+	if p := c.reserveResult(fsm.Query{Kind: fsm.QueryDocuments, Limit: c.query.limit + 1, MaxBytes: partBytes}); p != nil {
 		return p
 	}
 	store := c.schedules()

@@ -32,16 +32,16 @@ func searchMessages(c *request) *problem {
 	query.Kind = fsm.QueryPayloads
 	query.Text = text
 	query.Scan = true
-	answer, p := c.read(query)
+	result, p := c.read(query)
 	if p != nil {
 		return p
 	}
-	if p := c.checkCursor(&answer); p != nil {
+	if p := c.checkCursor(&result); p != nil {
 		return p
 	}
-	out := payloadSearchJSON{pageOf(answer.Messages, false, c.messageOf, nil), answer.Search.Searched, answer.Search.Unreadable}
-	if answer.More {
-		out.Next = format.ID(fsm.MessageID{Queue: answer.QueueNumber, Message: answer.Search.Last})
+	out := payloadSearchJSON{pageOf(result.Messages, false, c.messageOf, nil), result.Search.Searched, result.Search.Unreadable}
+	if result.More {
+		out.Next = format.ID(fsm.MessageID{Queue: result.QueueNumber, Message: result.Search.Last})
 	}
 	c.respondJSON(http.StatusOK, out)
 	return nil

@@ -51,14 +51,14 @@ func inspect(c *request) *problem {
 	if !c.responseMemory.Grow(c.s.maxPayloadBytes, c.s.maxPayloadBytes, c.admission.Deadline) {
 		return problemOfError(errNoMemory)
 	}
-	answer, p := c.read(fsm.Query{Kind: fsm.QueryInspect, Token: c.token, Follow: c.op.name == "preview"})
-	c.responseMemory.Set(int64(len(answer.Payload) + answer.Envelope.Len()))
+	result, p := c.read(fsm.Query{Kind: fsm.QueryInspect, Token: c.token, Follow: c.op.name == "preview"})
+	c.responseMemory.Set(int64(len(result.Payload) + result.Envelope.Len()))
 	if p != nil {
 		return p
 	}
-	m := &answer.Messages[0]
+	m := &result.Messages[0]
 	c.setMessageID(m.ID)
-	c.setSQSMessageID(&answer)
+	c.setSQSMessageID(&result)
 	c.set(headerState, stateNames[m.State])
 	c.set(headerRetries, strconv.FormatUint(uint64(m.Retries), 10))
 	c.setTime(headerCreatedAt, m.CreatedAtMs)
@@ -67,11 +67,11 @@ func inspect(c *request) *problem {
 		c.setTime(headerVisibleAt, m.VisibleAtMs)
 	}
 	c.setTime(headerLeaseExpiresAt, m.LeaseExpiresAtMs)
-	c.setTrace(answer.Trace)
-	c.setMetadata(answer.Envelope, m.Reason, m.Origin, m.Publication, m.Priority)
-	c.setIdentity(format.IdentityOf(answer.StableID, m.First))
-	c.noteSQSFields(answer.Envelope, m.Publication)
-	c.keepOnly(len(answer.Payload))
-	_ = c.respondBody(http.StatusOK, typePayload, answer.Payload)
+	c.setTrace(result.Trace)
+	c.setMetadata(result.Envelope, m.Reason, m.Origin, m.Publication, m.Priority)
+	c.setIdentity(format.IdentityOf(result.StableID, m.First))
+	c.noteSQSFields(result.Envelope, m.Publication)
+	c.keepOnly(len(result.Payload))
+	_ = c.respondBody(http.StatusOK, typePayload, result.Payload)
 	return nil
 }

@@ -324,7 +324,7 @@ func TestSNSReportsTheConditionsOfTheCluster(t *testing.T) {
 	for want, outcome := range map[string]fsm.Outcome{
 		"500 InternalError":      {Err: fsm.ErrUnknown},
 		"503 ServiceUnavailable": {Err: fsm.ErrNotApplied},
-		"400 Throttling":         {Result: fsm.Result{Code: fsm.CodeSpoolFull, Cap: fsm.CapMessages}},
+		"400 Throttling":         {Result: fsm.Result{Code: fsm.CodeSpoolFull, Quota: fsm.QuotaMessages}},
 		"403 AuthorizationError": {Result: fsm.Result{Code: fsm.CodeSpoolSuspended}},
 	} {
 		proposals := 0

@@ -21,11 +21,11 @@ func (c *request) deleteSuspendedSpool() *problem {
 	if c.query.drain {
 		return badRequest("The query parameter mode must be force, because a spool cannot be drained")
 	}
-	answer, p := c.read(fsm.Query{Kind: fsm.QuerySpool})
+	result, p := c.read(fsm.Query{Kind: fsm.QuerySpool})
 	if p != nil {
 		return p
 	}
-	if !answer.Spools[0].Suspended {
+	if !result.Spools[0].Suspended {
 		return &problem{status: problemSpoolNotEmpty.status, kind: problemSpoolNotEmpty.kind,
 			message: "Only a suspended spool can be deleted with its contents, so nothing was deleted. Check that this is the right cluster, and suspend the spool first."}
 	}
@@ -47,11 +47,11 @@ func (c *request) deleteEmptySpool() *problem {
 	if c.spool == fsm.DefaultSpool {
 		return badRequest("The spool %s always exists and cannot be deleted", fsm.DefaultSpool)
 	}
-	answer, p := c.read(fsm.Query{Kind: fsm.QuerySpool})
+	result, p := c.read(fsm.Query{Kind: fsm.QuerySpool})
 	if p != nil {
 		return p
 	}
-	if answer.Spools[0].Queues > 0 {
+	if result.Spools[0].Queues > 0 {
 		return problemSpoolNotEmpty
 	}
 	if p := c.checkNoChannelDelivers(); p != nil {
@@ -71,18 +71,18 @@ func (c *request) checkNoChannelDelivers() *problem {
 	delivers := func(s channel.Step) bool { return s.Enqueue != nil && s.Enqueue.Spool == c.spool }
 	query := fsm.Query{Kind: fsm.QueryDocuments, Document: fsm.ChannelDocument, Limit: fsm.MaxDocuments, MaxBytes: partBytes}
 	for {
-		answer, p := c.read(query)
+		result, p := c.read(query)
 		if p != nil {
 			return p
 		}
-		for _, d := range answer.Documents {
+		for _, d := range result.Documents {
 			if config, err := channel.Parse([]byte(d.Document)); err == nil && slices.ContainsFunc(config.Steps, delivers) {
 				return &problem{status: problemSpoolNotEmpty.status, kind: problemSpoolNotEmpty.kind,
 					message: "The channel " + d.Name + " delivers into this spool, so the spool was not deleted. Change or delete the channel first."}
 			}
 			query.After = d.Name
 		}
-		if !answer.More {
+		if !result.More {
 			return nil
 		}
 	}

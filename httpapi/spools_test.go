@@ -116,9 +116,9 @@ func TestRestrictedKeyCannotChangeQuotas(t *testing.T) {
 // admin scope shows its quotas.
 func TestSpoolForReaders(t *testing.T) {
 	s := newTestServer(t, newLocalBroker(), func(c *Config) { c.AnyKey, c.Keys = false, parseTestKeys(t) })
-	for key, caps := range map[string]bool{"read-key": false, "admin-key": true} {
+	for key, quotas := range map[string]bool{"read-key": false, "admin-key": true} {
 		got := fields(t, do(s, "GET", "/v1/spools/default", "", "Authorization", "Bearer "+key))
-		if got["queueCount"] != 0.0 || got["stats"] == nil || (got["maxMessages"] != nil) != caps || (got["usage"] != nil) != caps {
+		if got["queueCount"] != 0.0 || got["stats"] == nil || (got["maxMessages"] != nil) != quotas || (got["usage"] != nil) != quotas {
 			t.Errorf("%s sees %v", key, got)
 		}
 	}

@@ -171,7 +171,7 @@ func (c *request) performSQS() *problem {
 	}
 	sqsCall := c.sqs
 	sqsCall.Sealer, sqsCall.Trace = c.sealer, c.senderTrace()
-	sqsCall.Memory = (*answerMemory)(c)
+	sqsCall.Memory = (*resultMemory)(c)
 	err := c.s.sqs.adapter.Run(c.commandContext(), sqsCall)
 	c.recordSQS(&sqsCall.Report)
 	c.keepOnly(0)
@@ -231,7 +231,7 @@ func (c *request) receiveSQS(planned *sqs.PlannedReceive) *problem {
 
 // setSQSMessageID puts the message's SQS MessageId in a header of the response to an inspect request. It
 // does nothing unless this node serves SQS.
-func (c *request) setSQSMessageID(a *fsm.Answer) {
+func (c *request) setSQSMessageID(a *fsm.QueryResult) {
 	if c.s.sqs != nil {
 		c.set(headerSQSMessageID, StableID(a))
 	}

@@ -93,7 +93,7 @@ func TestSQSBatchOutcomes(t *testing.T) {
 
 func TestSQSStoresNoSuccessorOfARejectedMessage(t *testing.T) {
 	r := newSQSRig(t)
-	r.broker.apply(fsm.Command{Op: fsm.OpSetCaps, Spool: fsm.DefaultSpool, Caps: fsm.Caps{MaxDataBytes: 500}})
+	r.broker.apply(fsm.Command{Op: fsm.OpSetQuotas, Spool: fsm.DefaultSpool, Quotas: fsm.Quotas{MaxDataBytes: 500}})
 	var entries []string
 	for i, body := range []string{"x", "", strings.Repeat("x", 500), "x"} {
 		entries = append(entries, fmt.Sprintf(`{"Id":"%d","MessageBody":%q,"MessageGroupId":"g","MessageDeduplicationId":"%[1]d"}`, i, body))
@@ -161,7 +161,7 @@ func TestSQSReadsAttributesBackAsAWSDoes(t *testing.T) {
 // advise the client to consume messages.
 func TestSQSExplainsAFullKeyQuota(t *testing.T) {
 	r := newSQSRig(t)
-	r.broker.apply(fsm.Command{Op: fsm.OpSetCaps, Spool: fsm.DefaultSpool, Caps: fsm.Caps{MaxDedupKeys: 1}})
+	r.broker.apply(fsm.Command{Op: fsm.OpSetQuotas, Spool: fsm.DefaultSpool, Quotas: fsm.Quotas{MaxDedupKeys: 1}})
 	r.ok("SendMessage", oneMessage, attempt("1")...)
 	got := r.want("RequestThrottled", r.request("SendMessage", `"QueueUrl":"q.fifo","MessageBody":"x","MessageGroupId":"g","MessageDeduplicationId":"d"`))
 	if !strings.Contains(got.body, "Wait for keys to expire") {
@@ -284,7 +284,7 @@ func TestSQSSizeLimits(t *testing.T) {
 
 func TestSQSFitsTheDefaultRetentionToTheQuota(t *testing.T) {
 	r := newSQSRig(t)
-	r.broker.apply(fsm.Command{Op: fsm.OpSetCaps, Spool: fsm.DefaultSpool, Caps: fsm.Caps{MaxRetentionSeconds: 600}})
+	r.broker.apply(fsm.Command{Op: fsm.OpSetQuotas, Spool: fsm.DefaultSpool, Quotas: fsm.Quotas{MaxRetentionSeconds: 600}})
 	r.want("InvalidAttributeValue", r.request("CreateQueue", `"QueueName":"new","Attributes":{"MessageRetentionPeriod":"601"}`))
 	r.ok("CreateQueue", `"QueueName":"new"`)
 	if got := r.ok("GetQueueAttributes", `"QueueUrl":"new","AttributeNames":["MessageRetentionPeriod"]`).body; got != `{"Attributes":{"MessageRetentionPeriod":"600"}}` {

@@ -68,7 +68,7 @@ func (b *sqsBroker) ReceiveWith(ctx context.Context, c fsm.Command) (fsm.Result,
 	return b.Do(ctx, &c)
 }
 
-func (b *sqsBroker) ReadStale(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
+func (b *sqsBroker) ReadStale(ctx context.Context, q fsm.Query) (fsm.QueryResult, error) {
 	if b.lagging != nil {
 		return b.lagging.Read(q), nil
 	}

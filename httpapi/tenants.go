@@ -29,23 +29,23 @@ func listTenants(c *request) *problem {
 	if c.query.byBacklog && c.query.afterName != "" {
 		return badRequest("The query parameter after cannot be used with order=backlog")
 	}
-	answer, p := c.read(fsm.Query{Kind: fsm.QueryTenants, Queue: c.queue, Name: c.query.tenant, Limit: c.query.limit, After: c.query.afterName, Largest: c.query.byBacklog})
+	result, p := c.read(fsm.Query{Kind: fsm.QueryTenants, Queue: c.queue, Name: c.query.tenant, Limit: c.query.limit, After: c.query.afterName, Largest: c.query.byBacklog})
 	if p != nil {
 		return p
 	}
-	more := answer.More && !c.query.byBacklog
-	c.respondJSON(http.StatusOK, pageOf(answer.Tenants, more, tenantOf, func(t *fsm.TenantInfo) string { return t.Name }))
+	more := result.More && !c.query.byBacklog
+	c.respondJSON(http.StatusOK, pageOf(result.Tenants, more, tenantOf, func(t *fsm.TenantInfo) string { return t.Name }))
 	return nil
 }
 
 // tenantStats returns the message counts of one tenant in a queue. The state machine stores only the sum
 // of a tenant's visible and delayed messages, so Visible and Delayed in the result are upper bounds.
 func (c *request) tenantStats(queue *fsm.Stats, tenant string) (*fsm.Stats, *problem) {
-	answer, p := c.read(fsm.Query{Kind: fsm.QueryTenants, Queue: c.queue, Name: tenant, Limit: 1})
-	if p != nil || len(answer.Tenants) == 0 {
+	result, p := c.read(fsm.Query{Kind: fsm.QueryTenants, Queue: c.queue, Name: tenant, Limit: 1})
+	if p != nil || len(result.Tenants) == 0 {
 		return &fsm.Stats{}, p
 	}
-	t := &answer.Tenants[0]
+	t := &result.Tenants[0]
 	return &fsm.Stats{
 		Total: t.Waiting + t.Pending + t.Failed, Pending: t.Pending, Failed: t.Failed,
 		Visible: min(t.Waiting, queue.Visible), Delayed: min(t.Waiting, queue.Delayed),

@@ -45,7 +45,7 @@ func problemOfTopic(r *fsm.Result, topic string) *problem {
 			message: fmt.Sprintf("The copies of the message together are larger than the limit of %d bytes. Nothing was changed. Reduce its size or the number of matching subscriptions.", r.Max)}
 	case fsm.CodeSpoolFull:
 		if r.FullNode() == nil {
-			return problemPublishOverQuota(r.Cap, r.Max)
+			return problemPublishOverQuota(r.Quota, r.Max)
 		}
 	}
 	return nil
@@ -58,10 +58,10 @@ func problemTopicNotFound(topic string) *problem {
 
 // problemPublishOverQuota is like [problemSpoolFull], but adds advice, because a publisher may not know
 // which queue fills the spool.
-func problemPublishOverQuota(quota fsm.CapKind, limit uint64) *problem {
+func problemPublishOverQuota(quota fsm.QuotaKind, limit uint64) *problem {
 	p := problemSpoolFull(quota, limit)
 	advice := "Look for a subscriber with a backlog, and consume its messages, shorten its retention or raise the quota"
-	if quota == fsm.CapDedupKeys {
+	if quota == fsm.QuotaDedupKeys {
 		advice = "Wait for some keys to expire or raise the quota"
 	}
 	p.message = fmt.Sprintf("The publish would exceed the spool's quota of %d %s, so no copy was stored. %s, and then retry.", limit, quotaName(quota), advice)

@@ -33,12 +33,12 @@ func matchTopic(c *request) *problem {
 	if err != nil {
 		return problemOfInput(err)
 	}
-	answer, p := c.read(fsm.Query{Kind: fsm.QueryTopic, Topic: c.topic})
+	result, p := c.read(fsm.Query{Kind: fsm.QueryTopic, Topic: c.topic})
 	if p != nil {
 		return p
 	}
 	out := topicMatchJSON{Subscriptions: []subscriptionMatchJSON{}}
-	for _, s := range answer.Topics[0].Subscriptions {
+	for _, s := range result.Topics[0].Subscriptions {
 		f, err := filter.Parse(s.Filter, filter.ScopeOf(s.FilterOnPayload))
 		if err != nil {
 			return badRequest("This node does not understand the filter of the subscription %s; ask an upgraded node", s.Queue)

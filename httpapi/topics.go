@@ -179,9 +179,9 @@ func (c *request) respondWithTopic(status int, info *fsm.TopicInfo) *problem {
 // rereadTopic reads the topic that a command has just changed. The result is zero if another
 // request has deleted that topic since.
 func (c *request) rereadTopic(number uint64) (fsm.TopicStats, *problem) {
-	switch answer, p := c.read(fsm.Query{Kind: fsm.QueryTopic, Topic: c.topic}); {
-	case p == nil && answer.Topics[0].Number == number:
-		return answer.Topics[0], nil
+	switch result, p := c.read(fsm.Query{Kind: fsm.QueryTopic, Topic: c.topic}); {
+	case p == nil && result.Topics[0].Number == number:
+		return result.Topics[0], nil
 	case p != nil && p.status != http.StatusNotFound:
 		// The change to the topic has already been applied, and only reading the topic back has failed. The usual
 		// error for a failed read says that nothing was changed, so report an unconfirmed outcome instead.
@@ -200,11 +200,11 @@ func deleteTopic(c *request) *problem {
 }
 
 func getTopic(c *request) *problem {
-	answer, p := c.read(fsm.Query{Kind: fsm.QueryTopic, Topic: c.topic})
+	result, p := c.read(fsm.Query{Kind: fsm.QueryTopic, Topic: c.topic})
 	if p != nil {
 		return p
 	}
-	c.respondJSON(http.StatusOK, topicOf(&answer.Topics[0]))
+	c.respondJSON(http.StatusOK, topicOf(&result.Topics[0]))
 	return nil
 }
 
@@ -219,8 +219,8 @@ func listTopics(c *request) *problem {
 	return respondInParts(c, func(after string, limit int) (page[topicJSON], *problem) {
 		query.After = after
 		query.Limit = limit
-		answer, p := c.read(query)
-		return pageOf(answer.Topics, answer.More, convert, func(t *fsm.TopicStats) string { return t.Name }), p
+		result, p := c.read(query)
+		return pageOf(result.Topics, result.More, convert, func(t *fsm.TopicStats) string { return t.Name }), p
 	})
 }
 
@@ -268,12 +268,12 @@ const preferFilter = "keep-filter"
 
 // checkUnfiltered rejects a request without a filter if the queue's subscription has one.
 func (c *request) checkUnfiltered() *problem {
-	answer, p := c.read(fsm.Query{Kind: fsm.QueryTopic, Topic: c.topic})
+	result, p := c.read(fsm.Query{Kind: fsm.QueryTopic, Topic: c.topic})
 	if p != nil {
 		return p
 	}
 	isFiltered := func(s fsm.SubscriptionInfo) bool { return s.Queue == c.queue && s.Filter != "" }
-	if slices.ContainsFunc(answer.Topics[0].Subscriptions, isFiltered) {
+	if slices.ContainsFunc(result.Topics[0].Subscriptions, isFiltered) {
 		return badRequest("The subscription has a filter and the request has none, so the queue would get every message. " +
 			"Repeat the filter, or remove it with --replace or your client's option for that")
 	}

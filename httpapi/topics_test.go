@@ -292,7 +292,7 @@ func TestTopicLimitsAreNamed(t *testing.T) {
 		{"PUT ", fsm.Result{Code: fsm.CodeTopicLimit, Max: 7}, 403, "topic_limit", "map[max:7]"},
 		{"PUT /subscriptions/q", fsm.Result{Code: fsm.CodeSubscriptionLimit, Max: 7}, 403, "subscription_limit", "map[max:7]"},
 		{"POST /publish", fsm.Result{Code: fsm.CodeCopiesTooLarge, Max: 7}, 413, "payload_too_large", "map[limit:copies max:7]"},
-		{"POST /publish", fsm.Result{Code: fsm.CodeSpoolFull, Cap: fsm.CapDedupKeys, Max: 7}, 507, "spool_full", "map[limit:dedupKeys max:7]"},
+		{"POST /publish", fsm.Result{Code: fsm.CodeSpoolFull, Quota: fsm.QuotaDedupKeys, Max: 7}, 507, "spool_full", "map[limit:dedupKeys max:7]"},
 		{"POST /publish", (&fsm.FullNode{Name: "n2", On: fsm.OnMemory}).Refusal(), 507, "node_full", "map[limit:memory node:n2]"},
 	} {
 		method, path, _ := strings.Cut(test.request, " ")

@@ -116,9 +116,9 @@ func (c *request) traceQueueOf(token fsm.Token) {
 		return
 	}
 	id := fsm.MessageID{Queue: token.Queue, Message: token.Message}
-	answer, err := c.s.broker.ReadStale(context.Background(), fsm.Query{Kind: fsm.QueryFind, Spool: c.spool, Message: id})
-	if err == nil && len(answer.Found) > 0 {
-		queue := answer.Found[0].Queue
+	result, err := c.s.broker.ReadStale(context.Background(), fsm.Query{Kind: fsm.QueryFind, Spool: c.spool, Message: id})
+	if err == nil && len(result.Found) > 0 {
+		queue := result.Found[0].Queue
 		c.span.SetAttributes(attribute.String("spoolraft.queue", queue), semconv.MessagingDestinationName(queue))
 	}
 }

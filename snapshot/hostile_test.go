@@ -376,7 +376,7 @@ func FuzzRecords(f *testing.F) {
 	message.Enveloped, message.Change, message.BackoffMs, message.Reason = true, 7, 500, "why"
 	message.Group, message.UnblockedAtMs, message.ReceiveKey, message.Position = fsm.Fingerprint{1}, 4, fsm.Fingerprint{2}, 3
 	f.Add(appendReceipt(appendMessage(appendQueue(nil, ordered, Version), message, nil, Version), fsm.ReceiptRecord{Sent: message.Origin.ID}))
-	f.Add(appendSpool(nil, fsm.SpoolRecord{Name: "z", Suspended: true, Caps: fsm.Caps{MaxMessages: 300}}, Version))
+	f.Add(appendSpool(nil, fsm.SpoolRecord{Name: "z", Suspended: true, Quotas: fsm.Quotas{MaxMessages: 300}}, Version))
 	open := fsm.ChannelClaimRecord{Key: fsm.Fingerprint{1}, Owner: fsm.Owner{2}, LapsesAtMs: 5, WindowEndsMs: 7}
 	f.Add(appendConnector(appendChannelClaim(appendChannel(nil, channel), open, Version), channel.DocumentRecord))
 	f.Fuzz(func(t *testing.T, records []byte) {

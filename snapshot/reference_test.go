@@ -64,7 +64,7 @@ func shelved(m *fsm.Machine) shelf {
 func waitingMachine(t testing.TB) *fsm.Machine {
 	f := &feeder{t: t, m: deliveryMachine(t), nowMs: startMs + 9_000}
 	f.index = f.m.AppliedIndex()
-	f.apply(fsm.Command{Op: fsm.OpSetCaps, Spool: fsm.DefaultSpool})
+	f.apply(fsm.Command{Op: fsm.OpSetQuotas, Spool: fsm.DefaultSpool})
 	for i := range 1500 {
 		f.send("wide", "", strings.Repeat("w", i%7), uint32(i%3))
 	}

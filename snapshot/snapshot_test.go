@@ -81,7 +81,7 @@ func (f *feeder) settle(op fsm.Op, lease fsm.Token) {
 // smallMachine returns a state machine with an example of everything that snapshot format 1 can hold.
 func smallMachine(t testing.TB) *fsm.Machine {
 	f := newFeeder(t)
-	f.apply(fsm.Command{Op: fsm.OpSetCaps, Spool: fsm.DefaultSpool, Caps: fsm.Caps{
+	f.apply(fsm.Command{Op: fsm.OpSetQuotas, Spool: fsm.DefaultSpool, Quotas: fsm.Quotas{
 		MaxMessages: 1000, MaxDataBytes: 1 << 20, MaxDedupKeys: 500, MaxQueues: 10, MaxRetentionSeconds: 86_400,
 	}})
 	s := fsm.Settings{LeaseTimeoutSeconds: 30, MaxRetries: 3, DedupWindowSeconds: 600, RetentionSeconds: 3_600}
@@ -146,7 +146,7 @@ func adoptingMachine(t testing.TB) *fsm.Machine {
 	f := &feeder{t: t, m: channelMachine(t), nowMs: startMs + 2_000}
 	f.index = f.m.AppliedIndex()
 	f.apply(fsm.AdoptRules(fsm.WideSettings, true))
-	f.apply(fsm.Command{Op: fsm.OpUpdateSpool, Spool: fsm.DefaultSpool, CapFields: fsm.FieldMaxRetention})
+	f.apply(fsm.Command{Op: fsm.OpUpdateSpool, Spool: fsm.DefaultSpool, QuotaFields: fsm.FieldMaxRetention})
 	f.create("wide", fsm.Settings{LeaseTimeoutSeconds: 31_536_000, MaxRetries: 65_535, RetentionSeconds: 31_536_000})
 	f.apply(fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.APIKeyDocument, Name: "digest", Payload: `{"name":"ci"}`})
 	mark := fsm.Command{Op: fsm.OpMoveMark, Name: "charges", Source: fsm.FingerprintOf("partition")}
@@ -301,9 +301,9 @@ func TestAPIKeysAreSaved(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	answer := got.Read(f.nowMs, fsm.Query{Kind: fsm.QueryDocuments, Document: fsm.APIKeyDocument, Limit: 10})
-	if got.Hash() != f.m.Hash() || len(answer.Documents) != 2 || answer.Documents[0].Document != `{"name":"a"}` {
-		t.Errorf("hash %x, want %x; %+v", got.Hash(), f.m.Hash(), answer.Documents)
+	result := got.Read(f.nowMs, fsm.Query{Kind: fsm.QueryDocuments, Document: fsm.APIKeyDocument, Limit: 10})
+	if got.Hash() != f.m.Hash() || len(result.Documents) != 2 || result.Documents[0].Document != `{"name":"a"}` {
+		t.Errorf("hash %x, want %x; %+v", got.Hash(), f.m.Hash(), result.Documents)
 	}
 }
 
@@ -318,9 +318,9 @@ func TestKeyStoresAreSaved(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	answer := got.Read(f.nowMs, fsm.Query{Kind: fsm.QueryDocument, Document: fsm.KeyStoresDocument, Name: "in"})
-	if got.Hash() != f.m.Hash() || len(answer.Documents) != 1 || answer.Documents[0].Document != "4" {
-		t.Errorf("hash %x, want %x; %+v", got.Hash(), f.m.Hash(), answer.Documents)
+	result := got.Read(f.nowMs, fsm.Query{Kind: fsm.QueryDocument, Document: fsm.KeyStoresDocument, Name: "in"})
+	if got.Hash() != f.m.Hash() || len(result.Documents) != 1 || result.Documents[0].Document != "4" {
+		t.Errorf("hash %x, want %x; %+v", got.Hash(), f.m.Hash(), result.Documents)
 	}
 }
 

@@ -6,7 +6,7 @@ func appendSpool(dst []byte, s fsm.SpoolRecord, version uint32) []byte {
 	dst = append(dst, recordSpool)
 	dst = appendString(dst, s.Name)
 	dst = appendBool(dst, s.Suspended)
-	c := s.Caps
+	c := s.Quotas
 	dst = appendUvarints(dst, c.MaxMessages, c.MaxDataBytes, c.MaxDedupKeys, c.MaxQueues, uint64(c.MaxRetentionSeconds))
 	if version >= 9 {
 		dst = appendUvarints(dst, c.MaxSchedules)
@@ -18,7 +18,7 @@ func (d *decoder) spool() fsm.SpoolRecord {
 	s := fsm.SpoolRecord{
 		Name:      d.String(fsm.MaxNameBytes),
 		Suspended: d.Bool(),
-		Caps: fsm.Caps{
+		Quotas: fsm.Quotas{
 			MaxMessages:         d.Uvarint(),
 			MaxDataBytes:        d.Uvarint(),
 			MaxDedupKeys:        d.Uvarint(),
@@ -27,7 +27,7 @@ func (d *decoder) spool() fsm.SpoolRecord {
 		},
 	}
 	if d.version >= 9 {
-		s.Caps.MaxSchedules = d.Uvarint()
+		s.Quotas.MaxSchedules = d.Uvarint()
 	}
 	return s
 }

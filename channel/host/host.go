@@ -27,8 +27,8 @@ type Node interface {
 	permit.Confirmer
 	DoAll(ctx context.Context, cs []fsm.Command) []fsm.Outcome
 	AppliedIndex() uint64 // returns the index of the last log entry in this node's own state
-	Read(ctx context.Context, q fsm.Query) (fsm.Answer, error)
-	ReadStale(ctx context.Context, q fsm.Query) (fsm.Answer, error) // reads this node's own state
+	Read(ctx context.Context, q fsm.Query) (fsm.QueryResult, error)
+	ReadStale(ctx context.Context, q fsm.Query) (fsm.QueryResult, error) // reads this node's own state
 	// Documents returns this node's copy of the documents (replicated configurations) of one kind. The
 	// returned Go channel is closed when the documents or the cluster's members change.
 	Documents(kind fsm.DocumentKind) ([]fsm.DocumentInfo, <-chan struct{})

@@ -69,13 +69,15 @@ func (n *node) Do(_ context.Context, c *fsm.Command) (fsm.Result, error) {
 	return r, nil
 }
 
-func (n *node) Read(_ context.Context, q fsm.Query) (fsm.Answer, error) {
+func (n *node) Read(_ context.Context, q fsm.Query) (fsm.QueryResult, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.m.ImageAt(time.Now().UnixMilli()).Read(q), nil
 }
 
-func (n *node) ReadStale(ctx context.Context, q fsm.Query) (fsm.Answer, error) { return n.Read(ctx, q) }
+func (n *node) ReadStale(ctx context.Context, q fsm.Query) (fsm.QueryResult, error) {
+	return n.Read(ctx, q)
+}
 
 func (n *node) Documents(kind fsm.DocumentKind) ([]fsm.DocumentInfo, <-chan struct{}) {
 	n.mu.Lock()

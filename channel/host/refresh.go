@@ -162,7 +162,7 @@ func (h *Host) catchesUp(ctx context.Context, index uint64) bool {
 
 // borrow reads the leader's documents, because a node may need minutes to replay its log or install a snapshot.
 func (h *Host) borrow(ctx context.Context) {
-	var last fsm.Answer
+	var last fsm.QueryResult
 	var err error
 	borrowed := readDocuments(func(kind fsm.DocumentKind) []fsm.DocumentInfo {
 		if err != nil {

@@ -20,10 +20,10 @@ type leaderless struct {
 	lost atomic.Bool
 }
 
-func (n *leaderless) Read(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
+func (n *leaderless) Read(ctx context.Context, q fsm.Query) (fsm.QueryResult, error) {
 	if n.lost.Load() {
 		<-ctx.Done()
-		return fsm.Answer{}, fsm.ErrNoLeader
+		return fsm.QueryResult{}, fsm.ErrNoLeader
 	}
 	return n.node.Read(ctx, q)
 }

@@ -32,29 +32,29 @@ const (
 
 // Identity holds the facts about a node that are stored in its data directory.
 type Identity struct {
-	Format       int         `json:"format"`
-	NodeID       string      `json:"nodeId"`
-	InstanceID   string      `json:"instanceId"` // generated when the directory is created
-	ClusterID    string      `json:"clusterId,omitempty"`
-	Founders     []member.ID `json:"founders,omitempty"` // the cluster's initial members; cleared once this node has bootstrapped
-	Bootstrapped bool        `json:"bootstrapped,omitempty"`
-	Joining      bool        `json:"joining,omitempty"`   // the node has asked to join and is not a member yet
-	Strict       bool        `json:"strict,omitempty"`    // a directory without it allows more settings; see [MadeLenient]
-	Private      bool        `json:"private,omitempty"`   // whether the node has only ever listened on loopback
-	Started      int64       `json:"started,omitempty"`   // the number that identifies the node's latest start, normally the time of that start in Unix milliseconds; see [Identity.start]
-	Starts       []int64     `json:"starts,omitempty"`    // the values of Started for the node's recent starts, oldest first
-	Removed      bool        `json:"removed,omitempty"`   // the node was permanently removed from the cluster
-	Retired      Retirement  `json:"retired,omitempty"`   // why the node stopped to protect the cluster's data and must not run again; a removal sets Removed instead
-	Successor    string      `json:"successor,omitempty"` // the id of the new cluster that an operator's recovery created from this directory
-	Unstarted    bool        `json:"unstarted,omitempty"` // a restore or a recovery created the directory, and its cluster has yet to be cleared to serve
-	LogVersion   fsm.Version `json:"logOp,omitempty"`     // the log version that a program must support to read the log; not set in FirstFormat
-	Replaces     string      `json:"replaces,omitempty"`  // the ids of the clusters that this one has replaced in place, separated by spaces
-	JoinOnly     bool        `json:"joinOnly,omitempty"`  // the node has had other data, so it bootstraps a cluster only on request
-	NeedsOld     bool        `json:"needsOld,omitempty"`  // the node was reset and has not caught up since, so [Prune] keeps its old data
-	Awaits       string      `json:"awaits,omitempty"`    // the nodes of another cluster that this restored node waits for, separated by spaces
-	Isolated     bool        `json:"isolated,omitempty"`  // the data is a copy for a drill, whose node contacts nothing outside itself
-	Swapping     bool        `json:"swapping,omitempty"`  // the directory's data is being replaced; see swap.go
-	Aside        string      `json:"aside,omitempty"`     // the subdirectory into which the swap has yet to move the old data
+	Format         int         `json:"format"`
+	NodeID         string      `json:"nodeId"`
+	InstanceID     string      `json:"instanceId"` // generated when the directory is created
+	ClusterID      string      `json:"clusterId,omitempty"`
+	InitialMembers []member.ID `json:"founders,omitempty"` // the cluster's initial members; cleared once this node has bootstrapped
+	Bootstrapped   bool        `json:"bootstrapped,omitempty"`
+	Joining        bool        `json:"joining,omitempty"`   // the node has asked to join and is not a member yet
+	Strict         bool        `json:"strict,omitempty"`    // a directory without it allows more settings; see [MadeLenient]
+	Private        bool        `json:"private,omitempty"`   // whether the node has only ever listened on loopback
+	Started        int64       `json:"started,omitempty"`   // the number that identifies the node's latest start, normally the time of that start in Unix milliseconds; see [Identity.start]
+	Starts         []int64     `json:"starts,omitempty"`    // the values of Started for the node's recent starts, oldest first
+	Removed        bool        `json:"removed,omitempty"`   // the node was permanently removed from the cluster
+	Retired        Retirement  `json:"retired,omitempty"`   // why the node stopped to protect the cluster's data and must not run again; a removal sets Removed instead
+	Successor      string      `json:"successor,omitempty"` // the id of the new cluster that an operator's recovery created from this directory
+	Unstarted      bool        `json:"unstarted,omitempty"` // a restore or a recovery created the directory, and its cluster has yet to be cleared to serve
+	LogVersion     fsm.Version `json:"logOp,omitempty"`     // the log version that a program must support to read the log; not set in FirstFormat
+	Replaces       string      `json:"replaces,omitempty"`  // the ids of the clusters that this one has replaced in place, separated by spaces
+	JoinOnly       bool        `json:"joinOnly,omitempty"`  // the node has had other data, so it bootstraps a cluster only on request
+	NeedsOld       bool        `json:"needsOld,omitempty"`  // the node was reset and has not caught up since, so [Prune] keeps its old data
+	Awaits         string      `json:"awaits,omitempty"`    // the nodes of another cluster that this restored node waits for, separated by spaces
+	Isolated       bool        `json:"isolated,omitempty"`  // the data is a copy for a drill, whose node contacts nothing outside itself
+	Swapping       bool        `json:"swapping,omitempty"`  // the directory's data is being replaced; see swap.go
+	Aside          string      `json:"aside,omitempty"`     // the subdirectory into which the swap has yet to move the old data
 
 	// ServedBeside lists the clusters that claim to replace this one, and that the node has met while it had a
 	// leader. Their ids are separated by spaces.

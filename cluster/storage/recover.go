@@ -198,7 +198,7 @@ func (r *Remains) RecoverContext(ctx context.Context, into string) (clusterID st
 	if replace {
 		s.replaces = replacedIn(into, r.NodeID, r.ClusterID)
 	}
-	if clusterID, err = s.Found(to.building); err != nil {
+	if clusterID, err = s.bootstrap(to.building); err != nil {
 		return "", err
 	}
 	if err := ownerOf(r.i.dir).take(to.building, "."); err != nil {

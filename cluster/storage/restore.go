@@ -55,7 +55,7 @@ func (r Restoration) RestoreFrom(ctx context.Context, load Loader) (clusterID, a
 	if r.Replace && !r.Isolated {
 		s.replaces = replacedIn(to.dir, r.NodeID, m.ClusterID())
 	}
-	if clusterID, err = s.Found(to.building); err != nil {
+	if clusterID, err = s.bootstrap(to.building); err != nil {
 		return "", "", err
 	}
 	if err := ownerOf(r.DataDir, filepath.Dir(to.dir)).take(to.building, "."); err != nil {

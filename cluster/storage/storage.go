@@ -459,10 +459,10 @@ func (s *Directory) HasState() bool { return s.Held > 0 || s.Newest != nil }
 // LastIndexAtOpen is the last index of the log or the newest snapshot when the directory was opened.
 func (s *Directory) LastIndexAtOpen() uint64 { return max(s.Held, s.snapshotIndex()) }
 
-// Found bootstraps a new cluster's log by writing the first entry, which is the same on all initial
+// Bootstrap starts a new cluster's log by writing the first entry, which is the same on all initial
 // members. Raft's BootstrapCluster also writes the term and then the entry, but it refuses to run again if
-// the power fails between the two writes. Found can be called again in that case.
-func (s *Directory) Found(c raft.Configuration) error {
+// the power fails between the two writes. Bootstrap can be called again in that case.
+func (s *Directory) Bootstrap(c raft.Configuration) error {
 	if term, err := s.Stable.GetUint64([]byte(CurrentTerm)); err != nil || term == 0 {
 		if err := s.Stable.SetUint64([]byte(CurrentTerm), 1); err != nil {
 			return err

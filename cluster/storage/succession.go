@@ -83,10 +83,10 @@ func loadInto(ctx context.Context, dir string, load Loader, progress Progress) (
 	})
 }
 
-// Found bootstraps the new cluster by writing the data directory of its only node. The directory gets an
+// bootstrap creates the new cluster by writing the data directory of its only node. The directory gets an
 // identity file and a snapshot, but no log entries. The state machine s.m must come from [loadInto], which
 // stores its payload files in that directory.
-func (s *succession) Found(dir string) (clusterID string, err error) {
+func (s *succession) bootstrap(dir string) (clusterID string, err error) {
 	cfg := Config{NodeID: s.nodeID, Dir: dir, LogStore: s.logStore, Logger: slog.New(slog.DiscardHandler), Tuning: DefaultTuning()}
 	hooks := Hooks{Fsync: func(time.Duration) {}, Silence: func(bool) {}, Fatal: func(error) {}}
 	store, err := Open(&cfg, hooks, hclog.NewNullLogger())

@@ -53,8 +53,8 @@ func (m *Model) command(c *fsm.Command) fsm.Result {
 		return m.createSpool(c)
 	case m.spool == nil:
 		return refuse(fsm.CodeSpoolNotFound)
-	case c.Op == fsm.OpSetCaps:
-		m.caps, m.suspended = c.Caps, c.Suspended
+	case c.Op == fsm.OpSetQuotas:
+		m.quotas, m.suspended = c.Quotas, c.Suspended
 		return fsm.Result{}
 	case c.Op == fsm.OpUpdateSpool:
 		return m.updateSpool(c)
@@ -226,7 +226,7 @@ func (m *Model) create(c *fsm.Command) fsm.Result {
 		return refuse(fsm.CodeQueueExists)
 	}
 	if m.retentionAboveLimit(c.Patch) {
-		return fsm.Result{Code: fsm.CodeRetentionLimit, Max: uint64(m.caps.MaxRetentionSeconds)}
+		return fsm.Result{Code: fsm.CodeRetentionLimit, Max: uint64(m.quotas.MaxRetentionSeconds)}
 	}
 	if m.lacksDeadLetterQueue(c.Patch) {
 		return refuse(fsm.CodeTargetNotFound)
@@ -237,7 +237,7 @@ func (m *Model) create(c *fsm.Command) fsm.Result {
 	if lacksCoalescingTarget(m.defaults, c.Patch) {
 		return refuse(fsm.CodeCoalescingNeedsTarget)
 	}
-	if limit := m.caps.MaxQueues; limit > 0 && uint64(len(m.queues)) >= limit {
+	if limit := m.quotas.MaxQueues; limit > 0 && uint64(len(m.queues)) >= limit {
 		return fsm.Result{Code: fsm.CodeQueueLimit, Max: limit}
 	}
 	m.queuesMade++
@@ -277,7 +277,7 @@ func (m *Model) update(c *fsm.Command) fsm.Result {
 		return refuse(fsm.CodeCoalescingFixed)
 	}
 	if m.retentionAboveLimit(c.Patch) {
-		return fsm.Result{Code: fsm.CodeRetentionLimit, Max: uint64(m.caps.MaxRetentionSeconds)}
+		return fsm.Result{Code: fsm.CodeRetentionLimit, Max: uint64(m.quotas.MaxRetentionSeconds)}
 	}
 	if m.lacksDeadLetterQueue(c.Patch) {
 		return refuse(fsm.CodeTargetNotFound)
@@ -304,7 +304,7 @@ func (m *Model) update(c *fsm.Command) fsm.Result {
 }
 
 func (m *Model) retentionAboveLimit(p fsm.Patch) bool {
-	limit := m.caps.MaxRetentionSeconds
+	limit := m.quotas.MaxRetentionSeconds
 	return limit > 0 && p.Set&fsm.FieldRetention != 0 && p.To.RetentionSeconds > limit
 }
 
@@ -507,17 +507,17 @@ func (m *Model) full(c *fsm.Command, without *message) fsm.Result {
 			}
 		}
 	}
-	refuse := func(kind fsm.CapKind, limit uint64) fsm.Result {
-		return fsm.Result{Code: fsm.CodeSpoolFull, Cap: kind, Max: limit}
+	refuse := func(kind fsm.QuotaKind, limit uint64) fsm.Result {
+		return fsm.Result{Code: fsm.CodeSpoolFull, Quota: kind, Max: limit}
 	}
 	limited := copies > 0 && !m.overdraws(c, without, messages, dataBytes)
 	switch {
-	case limited && m.caps.MaxMessages > 0 && messages > m.caps.MaxMessages:
-		return refuse(fsm.CapMessages, m.caps.MaxMessages)
-	case limited && m.caps.MaxDataBytes > 0 && dataBytes > m.caps.MaxDataBytes:
-		return refuse(fsm.CapDataBytes, m.caps.MaxDataBytes)
-	case c.Keyed && m.caps.MaxDedupKeys > 0 && keys > m.caps.MaxDedupKeys:
-		return refuse(fsm.CapDedupKeys, m.caps.MaxDedupKeys)
+	case limited && m.quotas.MaxMessages > 0 && messages > m.quotas.MaxMessages:
+		return refuse(fsm.QuotaMessages, m.quotas.MaxMessages)
+	case limited && m.quotas.MaxDataBytes > 0 && dataBytes > m.quotas.MaxDataBytes:
+		return refuse(fsm.QuotaDataBytes, m.quotas.MaxDataBytes)
+	case c.Keyed && m.quotas.MaxDedupKeys > 0 && keys > m.quotas.MaxDedupKeys:
+		return refuse(fsm.QuotaDedupKeys, m.quotas.MaxDedupKeys)
 	}
 	return fsm.Result{}
 }

@@ -127,8 +127,8 @@ func (m *Model) put(c *fsm.Command) fsm.Result {
 		limit := 1_000
 		if i := slices.IndexFunc(m.spools, owns); c.Kind == fsm.ScheduleDocument && m.rules >= 34 {
 			limit = 100_000
-			if quota := m.spools[i].caps.MaxSchedules; quota > 0 && m.schedulesIn(m.spools[i]) >= quota {
-				return fsm.Result{Code: fsm.CodeDocumentLimit, Cap: fsm.CapSchedules, Max: quota}
+			if quota := m.spools[i].quotas.MaxSchedules; quota > 0 && m.schedulesIn(m.spools[i]) >= quota {
+				return fsm.Result{Code: fsm.CodeDocumentLimit, Quota: fsm.QuotaSchedules, Max: quota}
 			}
 		}
 		if len(m.documentsOf(c.Kind)) >= limit {
@@ -286,19 +286,19 @@ func (m *Model) documentsOf(kind fsm.DocumentKind) (all []*document) {
 }
 
 // Document serves QueryDocument.
-func (m *Model) Document(q fsm.Query) fsm.Answer {
+func (m *Model) Document(q fsm.Query) fsm.QueryResult {
 	d := m.documentNamed(q.Document, q.Name)
 	if d == nil {
-		return fsm.Answer{Code: fsm.CodeDocumentNotFound, Revision: m.revision}
+		return fsm.QueryResult{Code: fsm.CodeDocumentNotFound, Revision: m.revision}
 	}
-	return fsm.Answer{Revision: m.revision, Documents: []fsm.DocumentInfo{d.info()}}
+	return fsm.QueryResult{Revision: m.revision, Documents: []fsm.DocumentInfo{d.info()}}
 }
 
 // readClaim serves QueryClaim.
-func (m *Model) readClaim(q fsm.Query) (a fsm.Answer) {
+func (m *Model) readClaim(q fsm.Query) (a fsm.QueryResult) {
 	d := m.documentNamed(fsm.ChannelDocument, q.Name)
 	if d == nil {
-		return fsm.Answer{Code: fsm.CodeDocumentNotFound}
+		return fsm.QueryResult{Code: fsm.CodeDocumentNotFound}
 	}
 	if i := d.find(q.Key); i >= 0 {
 		c := d.claims[i]
@@ -314,8 +314,8 @@ func (m *Model) readClaim(q fsm.Query) (a fsm.Answer) {
 }
 
 // Documents serves QueryDocuments.
-func (m *Model) Documents(q fsm.Query) fsm.Answer {
-	a := fsm.Answer{Revision: m.revision}
+func (m *Model) Documents(q fsm.Query) fsm.QueryResult {
+	a := fsm.QueryResult{Revision: m.revision}
 	for _, d := range m.documentsOf(q.Document) {
 		if d.name <= q.After || d.kind == fsm.ScheduleDocument && q.Tenant != "" && d.tenant() != q.Tenant {
 			continue

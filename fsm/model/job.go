@@ -415,12 +415,12 @@ func (m *Model) move(from, q *queue, msg *message, deadLetter bool) {
 }
 
 // Jobs serves QueryJobs.
-func (m *Model) Jobs(query fsm.Query) fsm.Answer {
+func (m *Model) Jobs(query fsm.Query) fsm.QueryResult {
 	q := m.queueNamed(query.Queue)
 	if q == nil {
-		return fsm.Answer{Code: fsm.CodeQueueNotFound}
+		return fsm.QueryResult{Code: fsm.CodeQueueNotFound}
 	}
-	var a fsm.Answer
+	var a fsm.QueryResult
 	for _, j := range q.jobs {
 		j.Through, j.Credit, j.CreditAtMs = 0, 0, 0
 		if query.Name == "" || query.Name == j.ID {
@@ -434,8 +434,8 @@ func (m *Model) Jobs(query fsm.Query) fsm.Answer {
 }
 
 // Find serves QueryFind and QueryFindKey.
-func (m *Model) Find(query fsm.Query) fsm.Answer {
-	var a fsm.Answer
+func (m *Model) Find(query fsm.Query) fsm.QueryResult {
+	var a fsm.QueryResult
 	if firstPage := query.Kind == fsm.QueryFindKey && query.After == ""; firstPage && m.rules >= 30 {
 		a.Publishes = m.publishesWith(query.Key)
 		m.findChannelKey(query.Key, &a)
@@ -481,12 +481,12 @@ func (m *Model) Find(query fsm.Query) fsm.Answer {
 
 // findStable serves QueryFindStable, which looks a message up by an id that it keeps across moves. If the
 // message no longer exists, the answer says that it is gone from the queue to which it was first sent.
-func (m *Model) findStable(query fsm.Query) (a fsm.Answer) {
+func (m *Model) findStable(query fsm.Query) (a fsm.QueryResult) {
 	want := fsm.StableID(query.Message)
 	for _, q := range m.queues {
 		for _, msg := range q.messages {
 			if msg.stableID == want {
-				return fsm.Answer{Found: []fsm.Found{{Queue: q.name, MessageInfo: m.item(q, msg)}}}
+				return fsm.QueryResult{Found: []fsm.Found{{Queue: q.name, MessageInfo: m.item(q, msg)}}}
 			}
 		}
 		for number := range q.messagesMade {

@@ -32,7 +32,7 @@ type Model struct {
 
 type spool struct {
 	name      string
-	caps      fsm.Caps
+	quotas    fsm.Quotas
 	suspended bool
 	queues    []*queue // in creation order
 	topics    []*topic
@@ -255,7 +255,7 @@ func (m *Model) keep(q *queue, msg *message) {
 
 // effectiveRetentionSeconds returns 0 if the queue's messages never expire.
 func (m *Model) effectiveRetentionSeconds(q *queue) uint32 {
-	own, limit := q.settings.RetentionSeconds, m.caps.MaxRetentionSeconds
+	own, limit := q.settings.RetentionSeconds, m.quotas.MaxRetentionSeconds
 	if own == 0 || limit > 0 && limit < own {
 		return limit
 	}

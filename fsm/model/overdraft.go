@@ -20,17 +20,17 @@ func (m *Model) overdraws(c *fsm.Command, acked *message, messages, dataBytes ui
 	}
 	size, copies, queues := uint64(len(c.Payload)+c.Envelope.Len()), m.copies(c), uint64(len(m.queues))
 	messagesBefore, bytesBefore := messages+1-copies, dataBytes+uint64(acked.size())-copies*size
-	deepens := m.caps.MaxMessages > 0 && messages > max(m.caps.MaxMessages, messagesBefore) ||
-		m.caps.MaxDataBytes > 0 && dataBytes > max(m.caps.MaxDataBytes, bytesBefore)
+	deepens := m.quotas.MaxMessages > 0 && messages > max(m.quotas.MaxMessages, messagesBefore) ||
+		m.quotas.MaxDataBytes > 0 && dataBytes > max(m.quotas.MaxDataBytes, bytesBefore)
 	staysInItsQueue := c.Topic == "" && slices.Contains(m.queueNamed(c.Queue).messages, acked)
 	switch {
 	case c.Topic == "" && !deepens && (acked.publication == nil || staysInItsQueue):
 		return true
 	case deepens && c.Topic == "",
-		messages > messagesBefore && beyondMargin(m.caps.MaxMessages, messages) > queues*32,
-		dataBytes > bytesBefore && beyondMargin(m.caps.MaxDataBytes, dataBytes) > queues*max(2<<20, 2*size):
+		messages > messagesBefore && beyondMargin(m.quotas.MaxMessages, messages) > queues*32,
+		dataBytes > bytesBefore && beyondMargin(m.quotas.MaxDataBytes, dataBytes) > queues*max(2<<20, 2*size):
 		return false
-	case beyondMargin(m.caps.MaxMessages, messagesBefore)+beyondMargin(m.caps.MaxDataBytes, bytesBefore) == 0:
+	case beyondMargin(m.quotas.MaxMessages, messagesBefore)+beyondMargin(m.quotas.MaxDataBytes, bytesBefore) == 0:
 		return true
 	case c.Topic == "":
 		return !m.queueNamed(c.Queue).isLong()

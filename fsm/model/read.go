@@ -9,11 +9,11 @@ import (
 )
 
 // Read serves a query as of the time of the last applied entry. It does not set AppliedIndex.
-func (m *Model) Read(q fsm.Query) fsm.Answer {
+func (m *Model) Read(q fsm.Query) fsm.QueryResult {
 	m.enter(q.Spool)
 	switch {
 	case m.outdated(q.Permit):
-		return fsm.Answer{Code: fsm.CodeStalePermit}
+		return fsm.QueryResult{Code: fsm.CodeStalePermit}
 	case q.Kind == fsm.QuerySpools:
 		return m.Spools(q)
 	case q.Kind == fsm.QueryDocument:
@@ -23,13 +23,13 @@ func (m *Model) Read(q fsm.Query) fsm.Answer {
 	case q.Kind == fsm.QueryClaim:
 		return m.readClaim(q)
 	case m.spool == nil:
-		return fsm.Answer{Code: fsm.CodeSpoolNotFound}
+		return fsm.QueryResult{Code: fsm.CodeSpoolNotFound}
 	case q.Kind == fsm.QuerySpool && m.rules >= 31:
-		return fsm.Answer{Spools: []fsm.SpoolInfo{m.describeSpool(m.spool)}, Rules: m.rules}
+		return fsm.QueryResult{Spools: []fsm.SpoolInfo{m.describeSpool(m.spool)}, Rules: m.rules}
 	case q.Kind == fsm.QuerySpool:
-		return fsm.Answer{Spools: []fsm.SpoolInfo{m.describeSpool(m.spool)}}
+		return fsm.QueryResult{Spools: []fsm.SpoolInfo{m.describeSpool(m.spool)}}
 	case m.suspended:
-		return fsm.Answer{Code: fsm.CodeSpoolSuspended}
+		return fsm.QueryResult{Code: fsm.CodeSpoolSuspended}
 	}
 	switch q.Kind {
 	case fsm.QueryQueue:
@@ -62,12 +62,12 @@ func (m *Model) Read(q fsm.Query) fsm.Answer {
 }
 
 // Queue serves QueryQueue.
-func (m *Model) Queue(query fsm.Query) fsm.Answer {
+func (m *Model) Queue(query fsm.Query) fsm.QueryResult {
 	q := m.queueNamed(query.Queue)
 	if q == nil {
-		return fsm.Answer{Code: fsm.CodeQueueNotFound}
+		return fsm.QueryResult{Code: fsm.CodeQueueNotFound}
 	}
-	a := fsm.Answer{Queues: []fsm.QueueStats{{QueueInfo: m.info(q), Metadata: q.metadata}}}
+	a := fsm.QueryResult{Queues: []fsm.QueueStats{{QueueInfo: m.info(q), Metadata: q.metadata}}}
 	if m.rules >= 27 {
 		a.QueueNumber, a.IDs = q.number, q.ids
 	}
@@ -85,8 +85,8 @@ func (m *Model) listing(q *queue, query fsm.Query) fsm.QueueStats {
 }
 
 // Queues serves QueryQueues.
-func (m *Model) Queues(query fsm.Query) fsm.Answer {
-	var a fsm.Answer
+func (m *Model) Queues(query fsm.Query) fsm.QueryResult {
+	var a fsm.QueryResult
 	for _, q := range m.queuesByName() {
 		if listed(q, query) {
 			a.Queues = append(a.Queues, m.listing(q, query))
@@ -97,8 +97,8 @@ func (m *Model) Queues(query fsm.Query) fsm.Answer {
 }
 
 // Stats serves QueryStats.
-func (m *Model) Stats(query fsm.Query) fsm.Answer {
-	a := fsm.Answer{QueueCount: uint64(len(m.queues)), Sum: fsm.Stats{SampledAtMs: m.nowMs, StartedAtMs: m.nowMs}}
+func (m *Model) Stats(query fsm.Query) fsm.QueryResult {
+	a := fsm.QueryResult{QueueCount: uint64(len(m.queues)), Sum: fsm.Stats{SampledAtMs: m.nowMs, StartedAtMs: m.nowMs}}
 	for _, q := range m.queuesByName() {
 		a.Sum = sum(a.Sum, m.stats(q))
 		if listed(q, query) {
@@ -110,12 +110,12 @@ func (m *Model) Stats(query fsm.Query) fsm.Answer {
 }
 
 // Messages serves QueryMessages.
-func (m *Model) Messages(query fsm.Query) fsm.Answer {
+func (m *Model) Messages(query fsm.Query) fsm.QueryResult {
 	q := m.queueNamed(query.Queue)
 	if q == nil {
-		return fsm.Answer{Code: fsm.CodeQueueNotFound}
+		return fsm.QueryResult{Code: fsm.CodeQueueNotFound}
 	}
-	a := fsm.Answer{QueueNumber: q.number}
+	a := fsm.QueryResult{QueueNumber: q.number}
 	for _, msg := range m.filtered(q, query) {
 		a.Messages = append(a.Messages, m.item(q, msg))
 	}
@@ -138,15 +138,15 @@ func (m *Model) filtered(q *queue, query fsm.Query) (found []*message) {
 }
 
 // Inspect serves QueryInspect.
-func (m *Model) Inspect(query fsm.Query) fsm.Answer {
+func (m *Model) Inspect(query fsm.Query) fsm.QueryResult {
 	if query.Token.Sort != fsm.Handle {
-		return fsm.Answer{Code: fsm.CodeInvalidToken}
+		return fsm.QueryResult{Code: fsm.CodeInvalidToken}
 	}
 	q, msg, code := m.named(query.Token)
 	if code != fsm.CodeOK {
-		return fsm.Answer{Code: code}
+		return fsm.QueryResult{Code: code}
 	}
-	return fsm.Answer{Messages: []fsm.MessageInfo{m.item(q, msg)}, StableID: msg.stableID, Trace: msg.trace, Envelope: msg.envelope, Payload: msg.payload}
+	return fsm.QueryResult{Messages: []fsm.MessageInfo{m.item(q, msg)}, StableID: msg.stableID, Trace: msg.trace, Envelope: msg.envelope, Payload: msg.payload}
 }
 
 func (m *Model) queuesByName() []*queue {

@@ -23,10 +23,10 @@ func (msg *message) why() string {
 }
 
 // Reasons serves QueryReasons.
-func (m *Model) Reasons(query fsm.Query) fsm.Answer {
+func (m *Model) Reasons(query fsm.Query) fsm.QueryResult {
 	q := m.queueNamed(query.Queue)
 	if q == nil {
-		return fsm.Answer{Code: fsm.CodeQueueNotFound}
+		return fsm.QueryResult{Code: fsm.CodeQueueNotFound}
 	}
 	all := fsm.Reasons{AsOf: m.point(q)}
 	counts := map[string]uint64{}
@@ -39,5 +39,5 @@ func (m *Model) Reasons(query fsm.Query) fsm.Answer {
 	for _, count := range reason.Rank(counts, query.Limit) {
 		all.Ranked = append(all.Ranked, fsm.ReasonCount(count))
 	}
-	return fsm.Answer{Reasons: all}
+	return fsm.QueryResult{Reasons: all}
 }

@@ -110,7 +110,7 @@ func (m *Model) issuer(id fsm.MessageID) *queue {
 }
 
 // search serves QueryTrail.
-func (m *Model) search(query fsm.Query) (a fsm.Answer) {
+func (m *Model) search(query fsm.Query) (a fsm.QueryResult) {
 	var publishes []fsm.MessageID
 	for _, asked := range query.IDs {
 		id, offset := asked, m.secret.IDOffset()
@@ -119,7 +119,7 @@ func (m *Model) search(query fsm.Query) (a fsm.Answer) {
 		}
 		path, brokeOff := m.path(id)
 		if brokeOff && !query.Scan {
-			return fsm.Answer{More: true}
+			return fsm.QueryResult{More: true}
 		}
 		if query.Stable && len(path) > 0 {
 			switch want, last := fsm.StableID(asked), path[len(path)-1]; {
@@ -157,7 +157,7 @@ func (m *Model) lostCopiesOf(publish fsm.MessageID) (lost []fsm.Found) {
 }
 
 // findChannelKey adds what channels have stored in the spool under the key.
-func (m *Model) findChannelKey(key fsm.Fingerprint, a *fsm.Answer) {
+func (m *Model) findChannelKey(key fsm.Fingerprint, a *fsm.QueryResult) {
 	for _, d := range m.documentsOf(fsm.ChannelDocument) {
 		i := d.find(key)
 		if i < 0 {

@@ -13,10 +13,10 @@ import (
 // limitsSchedules reports whether a command has a spool's quota of schedules.
 func limitsSchedules(c *fsm.Command) bool {
 	switch c.Op {
-	case fsm.OpSetCaps, fsm.OpCreateSpool:
-		return c.Caps.MaxSchedules > 0
+	case fsm.OpSetQuotas, fsm.OpCreateSpool:
+		return c.Quotas.MaxSchedules > 0
 	case fsm.OpUpdateSpool:
-		return c.Caps.MaxSchedules > 0 || c.CapFields&fsm.FieldMaxSchedules != 0
+		return c.Quotas.MaxSchedules > 0 || c.QuotaFields&fsm.FieldMaxSchedules != 0
 	}
 	return false
 }
@@ -30,34 +30,34 @@ func (m *Model) createSpool(c *fsm.Command) fsm.Result {
 	case len(m.spools) >= 1_000:
 		return fsm.Result{Code: fsm.CodeSpoolLimit, Max: 1_000}
 	}
-	m.spool = &spool{name: c.Spool, caps: c.Caps, suspended: c.Suspended}
+	m.spool = &spool{name: c.Spool, quotas: c.Quotas, suspended: c.Suspended}
 	m.spools = append(m.spools, m.spool)
 	info := m.describeSpool(m.spool)
 	return fsm.Result{Spool: &info}
 }
 
 func (m *Model) updateSpool(c *fsm.Command) fsm.Result {
-	if c.CapFields == 0 || c.CapFields > 127 {
+	if c.QuotaFields == 0 || c.QuotaFields > 127 {
 		return refuse(fsm.CodeInvalidCommand)
 	}
 	for _, cap := range []struct {
-		field    fsm.CapField
+		field    fsm.QuotaField
 		from, to *uint64
 	}{
-		{fsm.FieldMaxMessages, &c.Caps.MaxMessages, &m.caps.MaxMessages},
-		{fsm.FieldMaxDataBytes, &c.Caps.MaxDataBytes, &m.caps.MaxDataBytes},
-		{fsm.FieldMaxDedupKeys, &c.Caps.MaxDedupKeys, &m.caps.MaxDedupKeys},
-		{fsm.FieldMaxQueues, &c.Caps.MaxQueues, &m.caps.MaxQueues},
-		{fsm.FieldMaxSchedules, &c.Caps.MaxSchedules, &m.caps.MaxSchedules},
+		{fsm.FieldMaxMessages, &c.Quotas.MaxMessages, &m.quotas.MaxMessages},
+		{fsm.FieldMaxDataBytes, &c.Quotas.MaxDataBytes, &m.quotas.MaxDataBytes},
+		{fsm.FieldMaxDedupKeys, &c.Quotas.MaxDedupKeys, &m.quotas.MaxDedupKeys},
+		{fsm.FieldMaxQueues, &c.Quotas.MaxQueues, &m.quotas.MaxQueues},
+		{fsm.FieldMaxSchedules, &c.Quotas.MaxSchedules, &m.quotas.MaxSchedules},
 	} {
-		if c.CapFields&cap.field != 0 {
+		if c.QuotaFields&cap.field != 0 {
 			*cap.to = *cap.from
 		}
 	}
-	if c.CapFields&fsm.FieldMaxRetention != 0 {
-		m.caps.MaxRetentionSeconds = c.Caps.MaxRetentionSeconds
+	if c.QuotaFields&fsm.FieldMaxRetention != 0 {
+		m.quotas.MaxRetentionSeconds = c.Quotas.MaxRetentionSeconds
 	}
-	if c.CapFields&fsm.FieldSuspended != 0 {
+	if c.QuotaFields&fsm.FieldSuspended != 0 {
 		m.suspended = c.Suspended
 	}
 	here := m.spool
@@ -111,8 +111,8 @@ func (m *Model) dismissKeys() {
 }
 
 // Spools serves QuerySpools.
-func (m *Model) Spools(query fsm.Query) fsm.Answer {
-	var a fsm.Answer
+func (m *Model) Spools(query fsm.Query) fsm.QueryResult {
+	var a fsm.QueryResult
 	for _, s := range m.spools {
 		if s.name > query.After && regexp.MustCompile(query.Match).MatchString(s.name) {
 			a.Spools = append(a.Spools, m.describeSpool(s))
@@ -124,7 +124,7 @@ func (m *Model) Spools(query fsm.Query) fsm.Answer {
 }
 
 func (m *Model) describeSpool(s *spool) fsm.SpoolInfo {
-	info := fsm.SpoolInfo{Name: s.name, Caps: s.caps, Suspended: s.suspended, Queues: uint64(len(s.queues))}
+	info := fsm.SpoolInfo{Name: s.name, Quotas: s.quotas, Suspended: s.suspended, Queues: uint64(len(s.queues))}
 	if m.rules >= 34 {
 		info.Schedules = m.schedulesIn(s)
 	}

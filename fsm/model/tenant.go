@@ -104,10 +104,10 @@ func (m *Model) addTenantStats(q *queue, s *fsm.Stats) {
 }
 
 // tenants serves QueryTenants.
-func (m *Model) tenants(query fsm.Query) (a fsm.Answer) {
+func (m *Model) tenants(query fsm.Query) (a fsm.QueryResult) {
 	q := m.queueNamed(query.Queue)
 	if q == nil {
-		return fsm.Answer{Code: fsm.CodeQueueNotFound}
+		return fsm.QueryResult{Code: fsm.CodeQueueNotFound}
 	}
 	for _, name := range q.tenantNames() {
 		if name == query.Name || query.Name == "" && (query.Largest || name > query.After) {

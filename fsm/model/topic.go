@@ -262,21 +262,21 @@ func (m *Model) stateOf(subscriber string) fsm.SubscriptionState {
 }
 
 // readTopic serves QueryTopic.
-func (m *Model) readTopic(query fsm.Query) fsm.Answer {
+func (m *Model) readTopic(query fsm.Query) fsm.QueryResult {
 	t := m.topicNamed(query.Topic)
 	if t == nil {
-		return fsm.Answer{Code: fsm.CodeTopicNotFound}
+		return fsm.QueryResult{Code: fsm.CodeTopicNotFound}
 	}
 	stats := m.topicStats(t)
 	stats.Metadata = t.metadata
 	for _, s := range t.subscriptions {
 		stats.Subscriptions = append(stats.Subscriptions, m.describeSubscription(s))
 	}
-	return fsm.Answer{Topics: []fsm.TopicStats{stats}}
+	return fsm.QueryResult{Topics: []fsm.TopicStats{stats}}
 }
 
 // readTopics serves QueryTopics.
-func (m *Model) readTopics(query fsm.Query) (a fsm.Answer) {
+func (m *Model) readTopics(query fsm.Query) (a fsm.QueryResult) {
 	for _, t := range m.topics {
 		stats := m.topicStats(t)
 		for _, s := range t.subscriptions {

@@ -70,14 +70,18 @@ func (b *broker) Rules() fsm.Version                                            
 func (b *broker) Ticket() (fsm.Ticket, bool)                                      { return fsm.Ticket{}, true }
 func (b *broker) Leads() bool                                                     { return true }
 
-func (b *broker) Read(context.Context, fsm.Query) (fsm.Answer, error)      { return fsm.Answer{}, b.err }
-func (b *broker) Sealer() (fsm.Sealer, bool)                               { return fsm.Sealer{}, true }
-func (b *broker) NowMs() int64                                             { return 0 }
-func (b *broker) SpoolState(string) fsm.Code                               { return fsm.CodeOK }
-func (b *broker) ReadStale(context.Context, fsm.Query) (fsm.Answer, error) { return fsm.Answer{}, nil }
-func (b *broker) Ready() error                                             { return nil }
-func (b *broker) History(context.Context, history.Query) (history.Answer, error) {
-	return history.Answer{}, b.err
+func (b *broker) Read(context.Context, fsm.Query) (fsm.QueryResult, error) {
+	return fsm.QueryResult{}, b.err
+}
+func (b *broker) Sealer() (fsm.Sealer, bool) { return fsm.Sealer{}, true }
+func (b *broker) NowMs() int64               { return 0 }
+func (b *broker) SpoolState(string) fsm.Code { return fsm.CodeOK }
+func (b *broker) ReadStale(context.Context, fsm.Query) (fsm.QueryResult, error) {
+	return fsm.QueryResult{}, nil
+}
+func (b *broker) Ready() error { return nil }
+func (b *broker) History(context.Context, history.Query) (history.Result, error) {
+	return history.Result{}, b.err
 }
 func (b *broker) Documents(fsm.DocumentKind) ([]fsm.DocumentInfo, <-chan struct{}) {
 	return nil, nil

@@ -77,7 +77,7 @@ var sqsErrors = map[string]*wire.Error{
 	fault402: sqs.ErrorOf(&fsm.Result{Code: fsm.CodeSpoolSuspended}, nil),
 	fault500: wire.ErrUnconfirmed,
 	fault503: wire.Unavailable(noLeader),
-	fault507: sqs.ErrorOf(&fsm.Result{Code: fsm.CodeSpoolFull, Cap: fsm.CapMessages, Max: pretendedQuota}, nil),
+	fault507: sqs.ErrorOf(&fsm.Result{Code: fsm.CodeSpoolFull, Quota: fsm.QuotaMessages, Max: pretendedQuota}, nil),
 }
 
 // failSQS responds to an SQS or SNS request with the rule's error.

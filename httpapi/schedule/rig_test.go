@@ -68,7 +68,7 @@ func (r *rig) Do(_ context.Context, c *fsm.Command) (fsm.Result, error) {
 	return r.apply([]fsm.Command{*c})[0].Result, nil
 }
 
-func (r *rig) Read(_ context.Context, q fsm.Query) (fsm.Answer, error) {
+func (r *rig) Read(_ context.Context, q fsm.Query) (fsm.QueryResult, error) {
 	a := r.m.Read(r.nowMs(), q)
 	r.documentsRead += len(a.Documents)
 	return a, nil

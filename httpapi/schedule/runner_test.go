@@ -112,15 +112,15 @@ func TestABlockedScheduleKeepsItsPositionAndWritesNothing(t *testing.T) {
 		create    = fsm.Command{Op: fsm.OpCreateQueue, Queue: "q"}
 		remove    = fsm.Command{Op: fsm.OpDeleteQueue, Queue: "q"}
 		send      = fsm.Command{Op: fsm.OpSend, Queue: "q"}
-		unlimit   = fsm.Command{Op: fsm.OpSetCaps}
+		unlimit   = fsm.Command{Op: fsm.OpSetQuotas}
 		topic     = fsm.Command{Op: fsm.OpCreateTopic, Topic: "t", TopicPatch: &fsm.TopicPatch{RequireMatch: new(true)}}
 		subscribe = fsm.Command{Op: fsm.OpSubscribe, Topic: "t", Queue: "q", Subscription: &fsm.Subscription{}}
 	)
 	for cause, x := range map[string]struct{ block, fix commands }{
 		"queue q does not exist":             {commands{remove}, commands{create}},
 		"queue q is being deleted":           {commands{send, {Op: fsm.OpDeleteQueue, Queue: "q", Drain: true}}, commands{remove, create}},
-		"is suspended":                       {commands{{Op: fsm.OpSetCaps, Suspended: true}}, commands{unlimit}},
-		"is full":                            {commands{send, {Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxMessages: 1}}}, commands{unlimit}},
+		"is suspended":                       {commands{{Op: fsm.OpSetQuotas, Suspended: true}}, commands{unlimit}},
+		"is full":                            {commands{send, {Op: fsm.OpSetQuotas, Quotas: fsm.Quotas{MaxMessages: 1}}}, commands{unlimit}},
 		"topic t does not exist":             {nil, commands{topic, subscribe}},
 		"topic t has no active subscription": {commands{topic}, commands{subscribe}},
 	} {

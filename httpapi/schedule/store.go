@@ -15,7 +15,7 @@ type Store struct {
 	Node interface {
 		Clock
 		Do(ctx context.Context, c *fsm.Command) (fsm.Result, error)
-		Read(ctx context.Context, q fsm.Query) (fsm.Answer, error)
+		Read(ctx context.Context, q fsm.Query) (fsm.QueryResult, error)
 	}
 	Spool    string
 	MaxBytes int // see [fsm.Query.MaxBytes]; it may shorten a page of [Store.List]
@@ -28,7 +28,7 @@ func (e *RejectedError) Error() string {
 	if full := e.Result.FullNode(); full != nil {
 		return full.String()
 	}
-	if e.Result.Cap == fsm.CapSchedules {
+	if e.Result.Quota == fsm.QuotaSchedules {
 		return fmt.Sprintf("the spool has reached its quota of %d schedules", e.Result.Max)
 	}
 	if e.Result.Code == fsm.CodeDocumentLimit {
@@ -39,7 +39,7 @@ func (e *RejectedError) Error() string {
 
 var errNotFound error = &RejectedError{fsm.Result{Code: fsm.CodeDocumentNotFound}}
 
-func (st Store) read(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
+func (st Store) read(ctx context.Context, q fsm.Query) (fsm.QueryResult, error) {
 	q.Document = fsm.ScheduleDocument
 	return st.Node.Read(ctx, q)
 }

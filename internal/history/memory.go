@@ -66,9 +66,9 @@ type Query struct {
 	Queues []string `json:",omitempty"`
 }
 
-// Answer is the response to a [Query]. Spool and the Levels of each queue are parallel to TimesMs: element
+// Result is the response to a [Query]. Spool and the Levels of each queue are parallel to TimesMs: element
 // i holds the message counts at TimesMs[i]. If a sample was missed, TimesMs omits its time.
-type Answer struct {
+type Result struct {
 	TimesMs []int64
 	Spool   []Level
 	Queues  []QueuePast `json:",omitempty"`
@@ -76,7 +76,7 @@ type Answer struct {
 }
 
 // Beyond reports whether this answer's samples start earlier than the samples of b.
-func (a *Answer) Beyond(b *Answer) bool {
+func (a *Result) Beyond(b *Result) bool {
 	return len(a.TimesMs) > 0 && (len(b.TimesMs) == 0 || a.TimesMs[0] < b.TimesMs[0])
 }
 
@@ -143,12 +143,12 @@ func (m *Memory) Note(nowMs int64, queues []Queue) {
 }
 
 // Past returns the samples from sinceMs on, for a spool and for the queues whose numbers are given.
-func (m *Memory) Past(p Period, spool string, sinceMs int64, queues []uint64) Answer {
+func (m *Memory) Past(p Period, spool string, sinceMs int64, queues []uint64) Result {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	past := &m.periods[p]
 	first, _ := slices.BinarySearch(past.timesMs, sinceMs)
-	a := Answer{TimesMs: slices.Clone(past.timesMs[first:]), Whole: first > 0 || past.whole(p)}
+	a := Result{TimesMs: slices.Clone(past.timesMs[first:]), Whole: first > 0 || past.whole(p)}
 	a.Spool = past.spools[spool].levels(a.TimesMs)
 	for _, number := range queues {
 		a.Queues = append(a.Queues, QueuePast{Levels: past.queues[number].levels(a.TimesMs)})

@@ -36,7 +36,7 @@ type Config struct {
 	Tasks    *lifecycle.Tasks
 	Log      *slog.Logger
 
-	Caps fsm.Caps // the default spool's quotas in a new cluster
+	Quotas fsm.Quotas // the default spool's quotas in a new cluster
 
 	RequestElection func(member.ID) error // see [peer.Transport.RequestElection]
 	SuspendRaft     func(bool)            // see [peer.Transport.Suspend]
@@ -206,8 +206,8 @@ func (l *Role) initialize() error {
 	first := fsm.Command{Op: fsm.OpInit, ClusterID: l.cfg.Identity.ClusterID()}
 	rand.Read(first.Secret[:])
 	commands := []fsm.Command{first, fsm.AdoptRules(l.cfg.Versions.LogVersion(), true)}
-	if l.cfg.Caps != (fsm.Caps{}) {
-		commands = append(commands, fsm.Command{Op: fsm.OpSetCaps, Spool: fsm.DefaultSpool, Caps: l.cfg.Caps})
+	if l.cfg.Quotas != (fsm.Quotas{}) {
+		commands = append(commands, fsm.Command{Op: fsm.OpSetQuotas, Spool: fsm.DefaultSpool, Quotas: l.cfg.Quotas})
 	}
 	_, err := l.cfg.Batcher.Apply(commands...)
 	return err

@@ -135,7 +135,7 @@ func (j *Joiner) findCluster() error {
 func (j *Joiner) bootstrap(initialMembers []member.ID, v fsm.Version) error {
 	cluster := member.ClusterOf(initialMembers)
 	err := j.cfg.Identity.Update(func(id *storage.Identity) {
-		id.ClusterID, id.Founders = cluster, initialMembers
+		id.ClusterID, id.InitialMembers = cluster, initialMembers
 		id.Format, id.LogVersion = storage.LastFormat, v
 	})
 	if err != nil {

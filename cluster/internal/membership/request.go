@@ -76,7 +76,7 @@ func (j *Joiner) requestOf(to member.ID, r JoinRequest) (JoinResponse, error) {
 		return JoinResponse{Why: versions.Unfinished("its members"), Warn: true, belowFloor: true}, nil
 	}
 	var response JoinResponse
-	err = j.exchange(l, peer.FrameJoin, r, peer.FrameJoinAnswer, &response)
+	err = j.exchange(l, peer.FrameJoin, r, peer.FrameJoinResponse, &response)
 	return response, err
 }
 

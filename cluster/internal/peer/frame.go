@@ -16,8 +16,8 @@ type FrameType uint8
 const (
 	FramePropose       FrameType = 1 // forwarded commands; the response is one or more FrameResults
 	FrameResults       FrameType = 2
-	FrameRead          FrameType = 3 // a query; the response is FrameAnswer
-	FrameAnswer        FrameType = 4
+	FrameRead          FrameType = 3 // a query; the response is FrameQueryResult
+	FrameQueryResult   FrameType = 4
 	FrameWait          FrameType = 5 // a long poll; the response is one FrameWoken
 	FrameWoken         FrameType = 6
 	FrameForget        FrameType = 7 // cancels a long poll; there is no response
@@ -25,10 +25,10 @@ const (
 	FrameTerm          FrameType = 9
 	FramePing          FrameType = 10 // the sender's status; the response is FramePong
 	FramePong          FrameType = 11
-	FrameJoin          FrameType = 12 // a request to join; the response is FrameJoinAnswer
-	FrameJoinAnswer    FrameType = 13
-	FrameAdmin         FrameType = 14 // an operator's request; the response is FrameAdminAnswer
-	FrameAdminAnswer   FrameType = 15
+	FrameJoin          FrameType = 12 // a request to join; the response is FrameJoinResponse
+	FrameJoinResponse  FrameType = 13
+	FrameAdmin         FrameType = 14 // an operator's request; the response is FrameAdminResponse
+	FrameAdminResponse FrameType = 15
 	FrameTracedPropose FrameType = 16 // FramePropose with trace contexts
 	FrameFetch         FrameType = 17 // a request for payloads; the response is FramePayloads
 	FramePayloads      FrameType = 18

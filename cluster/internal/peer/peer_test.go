@@ -53,7 +53,7 @@ func FuzzPreamble(f *testing.F) {
 }
 
 func TestFrames(t *testing.T) {
-	for _, f := range []Frame{{FramePing, 1, nil}, {FramePropose, 1 << 60, []byte("x")}, {FrameAnswer, 2, bytes.Repeat([]byte("ab"), ChunkBytes)}} {
+	for _, f := range []Frame{{FramePing, 1, nil}, {FramePropose, 1 << 60, []byte("x")}, {FrameQueryResult, 2, bytes.Repeat([]byte("ab"), ChunkBytes)}} {
 		got, err := ReadFrame(bytes.NewReader(f.Append(nil)))
 		if err != nil || got.Type != f.Type || got.ID != f.ID || !bytes.Equal(got.Payload, f.Payload) {
 			t.Errorf("frame %d: %v", f.Type, err)

@@ -34,8 +34,8 @@ type Config struct {
 	Mesh       *mesh.Mesh
 	LeaderWait time.Duration // how long a node that has just started may need to find the leader
 
-	Applied func() uint64                                        // returns this node's applied index
-	Read    func(context.Context, fsm.Query) (fsm.Answer, error) // reads at the leader, with the context's permit
+	Applied func() uint64                                             // returns this node's applied index
+	Read    func(context.Context, fsm.Query) (fsm.QueryResult, error) // reads at the leader, with the context's permit
 }
 
 // Checker asks the other members about permissions.

@@ -18,8 +18,8 @@ type anyHolder struct{ permit.Holder }
 func leading(t *testing.T, read func(context.Context) error) *Checker {
 	n := parttest.New(t, nil)
 	n.Raft.BeginLeadership(&raftview.Leadership{})
-	return New(Config{Raft: n.Raft, Mesh: n.Mesh, Read: func(ctx context.Context, _ fsm.Query) (fsm.Answer, error) {
-		return fsm.Answer{}, read(ctx)
+	return New(Config{Raft: n.Raft, Mesh: n.Mesh, Read: func(ctx context.Context, _ fsm.Query) (fsm.QueryResult, error) {
+		return fsm.QueryResult{}, read(ctx)
 	}})
 }
 

@@ -141,7 +141,7 @@ func (b *Batcher) Submit(items ...*Item) (allQueued bool) {
 	var overflowed callID // Once a command of a DoAll call does not fit into the queue, the call's later commands are rejected too, to keep them in order.
 	b.mu.Lock()
 	b.queue.dropWithdrawn()
-	for i := range b.queue.pace.withLanes(items) {
+	for i := range b.queue.limiter.withLanes(items) {
 		switch {
 		case !b.open:
 			refused = append(refused, refusal{item: i, err: fsm.ErrNoLeader})
@@ -361,9 +361,9 @@ func (b *Batcher) end(p *proposal, a *replica.Applied, err error) {
 		b.lateMs = b.cfg.NowMs()
 	}
 	if err == nil {
-		b.queue.pace.complete(p.mark, p.mark.bytes)
+		b.queue.limiter.complete(p.mark, p.mark.bytes)
 	} else {
-		b.queue.pace.abandon(p.mark)
+		b.queue.limiter.abandon(p.mark)
 	}
 	b.inFlight = slices.DeleteFunc(b.inFlight, func(other *proposal) bool { return other == p })
 	b.onEntryEnded(len(p.items))

@@ -8,9 +8,9 @@ type commandQueue struct {
 	items     []*Item
 	commands  int // the number of commands; an item that bundles n sends or acks counts as n (see [fsm.Bundled])
 	bytes     int
-	copyBytes int  // the part of the bytes field that [Item.Charge] added for copies of published messages
-	express   int  // the number of items in the express lane
-	pace      pace // The owner must report the end of each batch to it.
+	copyBytes int         // the part of the bytes field that [Item.Charge] added for copies of published messages
+	express   int         // the number of items in the express lane
+	limiter   byteLimiter // The owner must report the end of each batch to it.
 }
 
 // fits reports whether the queue can take an item. An empty queue takes an item of any size.
@@ -38,7 +38,7 @@ func (q *commandQueue) hasOrdinary() bool { return q.express < len(q.items) }
 func (q *commandQueue) push(i *Item) {
 	q.items = append(q.items, i)
 	q.count(i, 1)
-	i.mark = q.pace.enter(i)
+	i.mark = q.limiter.enter(i)
 }
 
 func (q *commandQueue) count(i *Item, sign int) {
@@ -58,7 +58,7 @@ func (q *commandQueue) dropWithdrawn() {
 		q.items[0] = nil
 		q.items = q.items[1:]
 		q.count(i, -1)
-		q.pace.abandon(i.mark)
+		q.limiter.abandon(i.mark)
 		i.leave()
 	}
 }
@@ -68,9 +68,9 @@ func (q *commandQueue) dropWithdrawn() {
 func (q *commandQueue) drain() []*Item {
 	items := q.items
 	for _, i := range items {
-		q.pace.abandon(i.mark)
+		q.limiter.abandon(i.mark)
 	}
-	*q = commandQueue{pace: q.pace}
+	*q = commandQueue{limiter: q.limiter}
 	return items
 }
 
@@ -81,7 +81,7 @@ type batch struct {
 	bytes    int
 	commands int // the number of commands, counting each command of a bundle separately
 	express  int // the number of items of the express lane
-	mark     paceMark
+	mark     arrival
 }
 
 func (b *batch) hasOrdinary() bool { return b.express < len(b.items) }
@@ -95,7 +95,7 @@ func (b *batch) add(from *commandQueue, i *Item, maxBytes int) bool {
 	}
 	from.count(i, -1)
 	if !i.take() {
-		from.pace.abandon(i.mark)
+		from.limiter.abandon(i.mark)
 		i.leave()
 		return true
 	}

@@ -22,7 +22,7 @@ func (b *Batcher) EmptySpool(ctx context.Context, spool string, state func() *fs
 		return err
 	}
 	suspend := func(on bool) []fsm.Command {
-		return []fsm.Command{{Op: fsm.OpUpdateSpool, Spool: spool, CapFields: fsm.FieldSuspended, Suspended: on}}
+		return []fsm.Command{{Op: fsm.OpUpdateSpool, Spool: spool, QuotaFields: fsm.FieldSuspended, Suspended: on}}
 	}
 	for ctx.Err() == nil {
 		deletions := nextDeletions(state(), spool)

@@ -61,7 +61,7 @@ func (f *Forwarder) Submit(items ...*Item) {
 	var refused []*Item
 	f.mu.Lock()
 	f.queue.dropWithdrawn()
-	for i := range f.queue.pace.withLanes(items) {
+	for i := range f.queue.limiter.withLanes(items) {
 		if len(refused) == 0 && f.queue.fits(i, maxQueueBytes) {
 			f.queue.push(i)
 		} else {
@@ -244,9 +244,9 @@ func (f *Forwarder) release(fr *sentFrame) {
 		f.outBytes -= fr.bytes
 		f.outCommands -= len(fr.items)
 		f.outExpress -= fr.express
-		f.queue.pace.complete(fr.mark, fr.stored)
+		f.queue.limiter.complete(fr.mark, fr.stored)
 	} else {
-		f.queue.pace.abandon(fr.mark)
+		f.queue.limiter.abandon(fr.mark)
 	}
 	f.mu.Unlock()
 	f.pump()

@@ -20,7 +20,7 @@ type Item struct {
 	state atomic.Int32
 	kind  kind // set when the item is submitted, like its lane
 	lane  lane
-	mark  paceMark
+	mark  arrival
 
 	copyBytes int     // see [Item.Charge]
 	ledger    *Ledger // nil unless the cost is entered there

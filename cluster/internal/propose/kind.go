@@ -2,7 +2,7 @@ package propose
 
 import "github.com/spoolraft/spoolraft/fsm"
 
-// kind says how much a call delays the calls behind it. A call may overtake those of a larger kind; see [pace.overtakes].
+// kind says how much a call delays the calls behind it. A call may overtake those of a larger kind; see [byteLimiter.overtakes].
 type kind uint8
 
 const (
@@ -37,7 +37,7 @@ func kindOf(i *Item, storedBytes int) kind {
 // classify sets the kinds of a call's commands, and returns the bytes that the call stores.
 func classify(call []*Item) (storedBytes int) {
 	for _, i := range call {
-		storedBytes += pacedBytes(i)
+		storedBytes += limitedBytes(i)
 	}
 	for _, i := range call {
 		i.kind = kindOf(i, storedBytes)
@@ -49,4 +49,4 @@ func classify(call []*Item) (storedBytes int) {
 func (i *Item) IsAlone() bool { return i.call == callID{} }
 
 // IsSmallCall reports whether the item is a whole call of the smallest kind. It need not have been submitted.
-func (i *Item) IsSmallCall() bool { return i.IsAlone() && kindOf(i, pacedBytes(i)) == kindSmall }
+func (i *Item) IsSmallCall() bool { return i.IsAlone() && kindOf(i, limitedBytes(i)) == kindSmall }

@@ -13,12 +13,12 @@ const (
 	laneClosed               // It is refused.
 )
 
-// expressPart sets aside 1/expressPart of the pace's limit for the express lane.
+// expressPart sets aside 1/expressPart of the limiter's limit for the express lane.
 const expressPart = 16
 
 // withLanes yields the items in order, each with its kind and its lane. A call's lane depends on those that are
 // queued already, so the caller must queue or refuse each item before it takes the next.
-func (p *pace) withLanes(items []*Item) iter.Seq[*Item] {
+func (p *byteLimiter) withLanes(items []*Item) iter.Seq[*Item] {
 	return func(yield func(*Item) bool) {
 		for len(items) > 0 {
 			call := firstCall(items)
@@ -44,7 +44,7 @@ func firstCall(items []*Item) []*Item {
 
 // assign sets the kinds and lanes of one call's commands. The first command decides for the call, because a call that is
 // partly accepted would learn of its refusal late. A large command never overtakes, whatever call it is part of.
-func (p *pace) assign(call []*Item) {
+func (p *byteLimiter) assign(call []*Item) {
 	storedBytes := classify(call)
 	shared := p.laneFor(call[0].kind, storedBytes)
 	for _, i := range call {
@@ -55,7 +55,7 @@ func (p *pace) assign(call []*Item) {
 	}
 }
 
-func (p *pace) laneFor(k kind, storedBytes int) lane {
+func (p *byteLimiter) laneFor(k kind, storedBytes int) lane {
 	refuses := p.refuses()
 	exempt := storedBytes == 0
 	// A few small sends hardly delay the rest. Many would starve the large ones, and hold up the consumers.
@@ -72,11 +72,11 @@ func (p *pace) laneFor(k kind, storedBytes int) lane {
 
 // overtakes reports whether a call of the given kind belongs in the express lane. A batch leaves that lane to small
 // calls, unless it needs the lane to pass a larger kind.
-func (p *pace) overtakes(k kind) bool { return k == kindSmall || k < p.kindToPass() }
+func (p *byteLimiter) overtakes(k kind) bool { return k == kindSmall || k < p.kindToPass() }
 
 // kindToPass returns the largest kind that stores something in the ordinary lane. Slow hardware counts as
 // busy with the largest, so that batches keep their share of the few entries that it completes.
-func (p *pace) kindToPass() kind {
+func (p *byteLimiter) kindToPass() kind {
 	switch {
 	case p.large > 0 || p.overloaded || p.limits():
 		return kindLarge

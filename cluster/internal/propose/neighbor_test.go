@@ -19,7 +19,7 @@ func TestABatchIsSmallOnlyAsAWhole(t *testing.T) {
 	for count, want := range map[int]bool{10: true, 100: false} {
 		bundle, _ := fsm.Bundled(slices.Repeat([]fsm.Command{send}, count), MaxBatchBytes)
 		for _, items := range [][]*Item{{{cmd: &bundle}}, slices.Repeat([]*Item{{cmd: &send, call: callID{number: 1}}}, count)} {
-			if new(pace).assign(items); (items[0].lane == laneExpress) != want {
+			if new(byteLimiter).assign(items); (items[0].lane == laneExpress) != want {
 				t.Errorf("%d messages in %d commands: overtaking is %t", count, len(items), !want)
 			}
 		}
@@ -32,8 +32,8 @@ func TestACallOvertakesEveryLargerKind(t *testing.T) {
 	send := keyed("q", "k", strings.Repeat("x", 1000))
 	for seed := range uint64(50) {
 		dice := rand.New(rand.NewPCG(seed, 0))
-		var p pace
-		var open [large + 1][]paceMark
+		var p byteLimiter
+		var open [large + 1][]arrival
 		for range 100 {
 			kind := dice.IntN(len(open))
 			if len(open[kind]) > 0 && dice.IntN(3) > 0 {
@@ -51,7 +51,7 @@ func TestACallOvertakesEveryLargerKind(t *testing.T) {
 				c.Payload = strings.Repeat("x", largeMessageBytes<<dice.IntN(6))
 			}
 			i := &Item{cmd: &c}
-			waitsItsTurn := func(m paceMark) bool { return m.express == 0 }
+			waitsItsTurn := func(m arrival) bool { return m.express == 0 }
 			want := kind == small || slices.ContainsFunc(slices.Concat(open[kind+1:]...), waitsItsTurn)
 			if open[kind] = append(open[kind], p.offer(i, 1)...); (i.lane == laneExpress) != want {
 				t.Fatalf("seed %d: beside %d large calls, overtaking is %t for kind %d", seed, len(open[large]), !want, kind)
@@ -62,7 +62,7 @@ func TestACallOvertakesEveryLargerKind(t *testing.T) {
 
 func TestABatchHasTheExpressShareDuringOverload(t *testing.T) {
 	bundle, _ := fsm.Bundled(slices.Repeat([]fsm.Command{keyed("q", "k", strings.Repeat("x", 1000))}, 100), MaxBatchBytes)
-	p := pace{open: 10 << 20, rate: 1 << 20, measured: time.Now(), slowSince: paceMark{at: time.Now().Add(-time.Minute)}}
+	p := byteLimiter{open: 10 << 20, rate: 1 << 20, measured: time.Now(), slowSince: arrival{at: time.Now().Add(-time.Minute)}}
 	if admitted := p.offer(&Item{cmd: &bundle}, 10); len(admitted) != 1 {
 		t.Errorf("%d batches were admitted, want the one that fits into the share", len(admitted))
 	}
@@ -71,7 +71,7 @@ func TestABatchHasTheExpressShareDuringOverload(t *testing.T) {
 func TestNoBatchGivesWayOnSlowHardware(t *testing.T) {
 	sends, _ := fsm.Bundled(slices.Repeat([]fsm.Command{keyed("q", "k", strings.Repeat("x", 1000))}, 100), MaxBatchBytes)
 	for _, c := range []fsm.Command{sends, {Op: fsm.OpReceiveMany, Count: 100}} {
-		p := pace{rate: 1 << 20, measured: time.Now(), slowSince: paceMark{at: time.Now().Add(-time.Minute)}}
+		p := byteLimiter{rate: 1 << 20, measured: time.Now(), slowSince: arrival{at: time.Now().Add(-time.Minute)}}
 		i := &Item{cmd: &c}
 		if p.offer(i, 1); p.overloaded || i.lane != laneExpress {
 			t.Errorf("%v: overloaded is %t, and overtaking %t", c.Op, p.overloaded, i.lane == laneExpress)

@@ -43,7 +43,7 @@ func (b *Batcher) next() *proposal {
 	if !b.mayPropose() {
 		return nil
 	}
-	slow := b.queue.pace.limits()
+	slow := b.queue.limiter.limits()
 	windowFull := b.windowFull()
 	queueFull := b.queue.bytes >= MaxBatchBytes
 	backedUp := queueFull && b.queue.hasOrdinary()
@@ -166,7 +166,7 @@ func (b *Batcher) windowFull() bool {
 		}
 	}
 	window := baseWindowBytes + int(b.networkDelay.Microseconds())*(windowBytesPerMs/1000)
-	return bytes >= min(window, maxBytesInFlight, b.maxQueuedBytes, b.queue.pace.window())
+	return bytes >= min(window, maxBytesInFlight, b.maxQueuedBytes, b.queue.limiter.window())
 }
 
 // worthAnEntry reports whether to propose the queued commands although they do not fill an entry. An idle log waits

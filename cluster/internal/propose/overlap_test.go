@@ -164,7 +164,7 @@ func TestABundleOvertakesIfItsCommandsWould(t *testing.T) {
 			t.Fatal("the commands form no bundle")
 		}
 		i := o.item(len(q.items), bundle)
-		q.pace.assign([]*Item{i})
+		q.limiter.assign([]*Item{i})
 		q.push(i)
 		return i
 	}

@@ -49,8 +49,8 @@ func (q *commandQueue) accounts(purpose string) map[string]int {
 		"queued express commands " + purpose: q.express,
 		"queued bytes " + purpose:            q.bytes,
 		"queued bytes of copies " + purpose:  q.copyBytes,
-		"paced bytes " + purpose:             q.pace.open,
-		"express bytes " + purpose:           q.pace.express,
+		"paced bytes " + purpose:             q.limiter.open,
+		"express bytes " + purpose:           q.limiter.express,
 	}
 }
 

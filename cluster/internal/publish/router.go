@@ -36,7 +36,7 @@ type Router struct {
 func New(cfg Config) *Router { return &Router{cfg: cfg} }
 
 // Reader runs a query.
-type Reader func(context.Context, fsm.Query) (fsm.Answer, error)
+type Reader func(context.Context, fsm.Query) (fsm.QueryResult, error)
 
 // Concerns reports whether any of the commands names a topic. If so, the commands must pass through a
 // [Router].

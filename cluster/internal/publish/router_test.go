@@ -28,7 +28,7 @@ type rig struct {
 func newRig(t testing.TB, queues ...string) *rig {
 	r := &rig{t: t, leader: fsm.New(), follower: fsm.New(), beforePropose: func() {}}
 	reader := func(m *fsm.Machine) Reader {
-		return func(_ context.Context, q fsm.Query) (fsm.Answer, error) { return m.Read(0, q), nil }
+		return func(_ context.Context, q fsm.Query) (fsm.QueryResult, error) { return m.Read(0, q), nil }
 	}
 	r.Router = New(Config{Read: reader(r.leader), ReadStale: reader(r.follower), Propose: r.propose, LocalVersion: func(spool, topic string) fsm.FilterVersion {
 		version, _ := r.follower.Fanout(spool, topic)

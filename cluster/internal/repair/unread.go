@@ -9,11 +9,11 @@ import (
 )
 
 // Load reads the payload of a query's result from disk or, if that fails, from another node.
-func (r *Repairer) Load(a *fsm.Answer) error {
+func (r *Repairer) Load(a *fsm.QueryResult) error {
 	if a.Load() == nil {
 		return nil
 	}
-	return r.completeAnswer(a)
+	return r.completeQueryResult(a)
 }
 
 // Complete loads the message payloads that a command's result refers to. It reads them from disk or, if
@@ -85,9 +85,9 @@ func Skipped(r *fsm.Result) bool { return r.Code == fsm.CodeEmpty && r.RetryAfte
 // payload.
 var ErrUnread error = fsm.NotAppliedError("no reachable node has a good copy of the message's payload")
 
-// completeAnswer asks other nodes for the payload that a query could not read locally. It returns
+// completeQueryResult asks other nodes for the payload that a query could not read locally. It returns
 // [ErrUnread] if no node supplies a copy.
-func (r *Repairer) completeAnswer(a *fsm.Answer) error {
+func (r *Repairer) completeQueryResult(a *fsm.QueryResult) error {
 	ctx, cancel := context.WithTimeout(context.Background(), urgentTimeout)
 	defer cancel()
 	s := a.Unread()[0]

@@ -122,7 +122,7 @@ func (r *Replica) Hash() (index, hash uint64) {
 
 // Read runs a query on this node's state. An expensive query runs on a point-in-time copy (an
 // [fsm.Image]), so that it does not block Apply.
-func (r *Replica) Read(q fsm.Query) fsm.Answer {
+func (r *Replica) Read(q fsm.Query) fsm.QueryResult {
 	if q.Light() {
 		r.mu.RLock()
 		defer r.mu.RUnlock()

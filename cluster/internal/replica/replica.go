@@ -177,7 +177,7 @@ func (r *Replica) Snapshot() (raft.FSMSnapshot, error) {
 		return nil, err
 	}
 	restored := r.restored.Load()
-	return &imageSnapshot{image, pace{r.cfg.DataDir, r.cfg.Stop}, r.cfg.OnSnapshot, func() bool { return r.restored.Load() != restored }}, nil
+	return &imageSnapshot{image, snapshotThrottle{r.cfg.DataDir, r.cfg.Stop}, r.cfg.OnSnapshot, func() bool { return r.restored.Load() != restored }}, nil
 }
 
 // Image returns a point-in-time, copy-on-write copy of the state, from which a snapshot can be written. It

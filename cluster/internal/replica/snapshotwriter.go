@@ -17,7 +17,7 @@ import (
 
 type imageSnapshot struct {
 	image     *fsm.Image
-	pace      pace
+	throttle  snapshotThrottle
 	persisted func(int64, time.Duration)
 	outdated  func() bool // reports whether the node has restored a snapshot from the leader since image was taken
 }
@@ -35,7 +35,7 @@ func (s *imageSnapshot) Persist(sink raft.SnapshotSink) error {
 		sink = receiving.to.sink
 	}
 	start := time.Now()
-	w := s.pace.writer(sink)
+	w := s.throttle.writer(sink)
 	defer w.close()
 	if err := s.write(w, sink); err != nil {
 		return err
@@ -60,8 +60,8 @@ func (s *imageSnapshot) write(w io.Writer, sink raft.SnapshotSink) error {
 // Release implements raft.FSMSnapshot.
 func (s *imageSnapshot) Release() {}
 
-// pace creates the writers that throttle a node's snapshots.
-type pace struct {
+// snapshotThrottle creates the writers that throttle a node's snapshots.
+type snapshotThrottle struct {
 	dataDir string
 	stop    <-chan struct{}
 }
@@ -71,11 +71,11 @@ const (
 	piecePauseFactor = 3
 )
 
-// pacedWriter writes a snapshot in pieces. It fsyncs each piece, so that an fsync of the log never waits
+// throttledWriter writes a snapshot in pieces. It fsyncs each piece, so that an fsync of the log never waits
 // for more than one piece. After each piece it pauses for piecePauseFactor times as long as the piece
 // took, so that a snapshot uses at most a quarter of a core and a quarter of the disk's time.
-type pacedWriter struct {
-	pace
+type throttledWriter struct {
+	snapshotThrottle
 	sink    raft.SnapshotSink
 	file    *os.File // the sink's file, or nil if it has none
 	written int64
@@ -83,15 +83,15 @@ type pacedWriter struct {
 	begun   time.Time
 }
 
-func (p pace) writer(sink raft.SnapshotSink) *pacedWriter {
-	w := &pacedWriter{pace: p, sink: sink, begun: time.Now()}
+func (p snapshotThrottle) writer(sink raft.SnapshotSink) *throttledWriter {
+	w := &throttledWriter{snapshotThrottle: p, sink: sink, begun: time.Now()}
 	if f, err := os.OpenFile(storage.StatePath(filepath.Join(p.dataDir, storage.SnapshotsDir), sink.ID()+".tmp"), os.O_WRONLY, 0); err == nil {
 		w.file = f
 	}
 	return w
 }
 
-func (w *pacedWriter) Write(b []byte) (int, error) {
+func (w *throttledWriter) Write(b []byte) (int, error) {
 	n, err := w.sink.Write(b)
 	w.written += int64(n)
 	if w.piece += int64(n); err != nil || w.piece < pieceBytes {
@@ -114,7 +114,7 @@ func (w *pacedWriter) Write(b []byte) (int, error) {
 	return n, nil
 }
 
-func (w *pacedWriter) close() {
+func (w *throttledWriter) close() {
 	if w.file != nil {
 		w.file.Close()
 	}

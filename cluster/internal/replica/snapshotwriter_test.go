@@ -37,7 +37,7 @@ func TestSnapshotsAreWrittenInPieces(t *testing.T) {
 		t.Fatal(err)
 	}
 	stop := make(chan struct{})
-	w := pace{dir, stop}.writer(sink)
+	w := snapshotThrottle{dir, stop}.writer(sink)
 	defer w.close()
 	if w.file == nil {
 		t.Error("the writer does not find the file to fsync")

@@ -33,7 +33,7 @@ func newAuthor(d *dice, spool string, f *reference) author {
 	return author{dice: d, spool: spool, reference: f, labels: append(someOf(d, []string{"group", "group", "tenant", "tenant", "both", "both"}), "")}
 }
 
-func (a *author) peek(q fsm.Query) fsm.Answer {
+func (a *author) peek(q fsm.Query) fsm.QueryResult {
 	q.Spool, q.Limit = a.spool, 2*maxExplored
 	return a.reference.peek(q)
 }
@@ -106,12 +106,12 @@ func (a *author) commands() []fsm.Command {
 // repairs returns the commands that create what is missing, and keep the queues short.
 func (a *author) repairs() (commands []fsm.Command) {
 	list := a.peek(fsm.Query{Kind: fsm.QueryQueues})
-	roomy := fsm.Caps{MaxMessages: uint64(1e6 + a.below(1e6))}
+	roomy := fsm.Quotas{MaxMessages: uint64(1e6 + a.below(1e6))}
 	switch list.Code {
 	case fsm.CodeSpoolSuspended:
-		return []fsm.Command{{Op: fsm.OpSetCaps, Spool: a.spool, Caps: roomy}}
+		return []fsm.Command{{Op: fsm.OpSetQuotas, Spool: a.spool, Quotas: roomy}}
 	case fsm.CodeSpoolNotFound:
-		commands = append(commands, fsm.Command{Op: fsm.OpCreateSpool, Spool: a.spool, Caps: roomy})
+		commands = append(commands, fsm.Command{Op: fsm.OpCreateSpool, Spool: a.spool, Quotas: roomy})
 	}
 	for _, name := range slices.Backward(exploredQueues) {
 		if i := slices.IndexFunc(list.Queues, func(q fsm.QueueStats) bool { return q.Name == name }); i < 0 {
@@ -301,13 +301,13 @@ func (a *author) manage() fsm.Command {
 		return a.topic(oneOf(a.dice, fsm.OpSubscribe, fsm.OpSubscribe, fsm.OpSubscribe, fsm.OpUnsubscribe, fsm.OpUpdateTopic, fsm.OpDeleteTopic))
 	default:
 		used := a.peek(fsm.Query{Kind: fsm.QueryStats}).Sum
-		c = fsm.Command{Op: oneOf(a.dice, fsm.OpSetCaps, fsm.OpSetCaps, fsm.OpUpdateSpool, fsm.OpDeleteSpool), Spool: a.spool, Suspended: a.oneIn(8)}
-		c.CapFields, c.Caps = fsm.CapField(1+a.below(63)), fsm.Caps{
+		c = fsm.Command{Op: oneOf(a.dice, fsm.OpSetQuotas, fsm.OpSetQuotas, fsm.OpUpdateSpool, fsm.OpDeleteSpool), Spool: a.spool, Suspended: a.oneIn(8)}
+		c.QuotaFields, c.Quotas = fsm.QuotaField(1+a.below(63)), fsm.Quotas{
 			MaxMessages: sometimes(a, 5, used.Total+3), MaxDataBytes: sometimes(a, 5, used.DataBytes+500), MaxDedupKeys: sometimes(a, 5, used.DedupKeys+1),
 			MaxRetentionSeconds: sometimes(a, 3, uint32(2+a.below(8))), // A queue's own retention cannot be that short.
 		}
 		if worklimit.Tiny > 0 { // The model cannot follow a lease that ends during a pending raise. The tests of fsm cover raises.
-			c.Caps.MaxRetentionSeconds = 0
+			c.Quotas.MaxRetentionSeconds = 0
 		}
 	}
 	return c

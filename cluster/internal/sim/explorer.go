@@ -136,13 +136,13 @@ func (e *explorer) read(p *process, q fsm.Query) bool {
 	if p == nil {
 		return false
 	}
-	var a fsm.Answer
+	var a fsm.QueryResult
 	var err error
 	w := e.run.during(func() { a, err = p.Read(context.Background(), q) })
 	if err != nil || !p.alive() {
 		return false
 	}
-	e.reference.checkAnswer(q, a, w)
+	e.reference.checkQueryResult(q, a, w)
 	return true
 }
 

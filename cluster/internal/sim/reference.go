@@ -171,7 +171,7 @@ func (f *reference) compare(c *fsm.Command, got *fsm.Result) {
 }
 
 // peek runs a query on the model.
-func (f *reference) peek(q fsm.Query) fsm.Answer {
+func (f *reference) peek(q fsm.Query) fsm.QueryResult {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.model.Read(q)

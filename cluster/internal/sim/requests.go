@@ -144,8 +144,8 @@ func codeIn(m *model.Model, c fsm.Command) fsm.Code {
 	return m.Apply(fsm.Batch{Commands: []fsm.Command{c}})[0].Code
 }
 
-// checkAnswer requires that the model gave the same answer at some moment during a read.
-func (f *reference) checkAnswer(q fsm.Query, got fsm.Answer, w *window) {
+// checkQueryResult requires that the model gave the same answer at some moment during a read.
+func (f *reference) checkQueryResult(q fsm.Query, got fsm.QueryResult, w *window) {
 	atMs := got.Sum.SampledAtMs
 	got.AppliedIndex, got.Sum.WaitingConsumers = 0, 0
 	for i := range got.Queues {

@@ -298,7 +298,7 @@ func (w *List) Applied(b *fsm.Batch, results []fsm.Result) {
 				touch(w.queues[queueKey{c.Spool, c.Queue}])
 				touch(w.numbers[gained])
 			}
-		case fsm.OpSetCaps, fsm.OpUpdateSpool:
+		case fsm.OpSetQuotas, fsm.OpUpdateSpool:
 			touchSpool(c.Spool)
 		case fsm.OpWork, fsm.OpDeadLetter:
 			touch(w.queues[queueKey{c.Spool, c.Queue}]) // Moving the first message of an ordered group to another queue makes the group's next message receivable.

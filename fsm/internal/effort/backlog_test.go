@@ -60,7 +60,7 @@ func update(fields fsm.Field, to fsm.Settings) fsm.Command {
 }
 
 func limitRetention(seconds uint32) fsm.Command {
-	return fsm.Command{Op: fsm.OpUpdateSpool, CapFields: fsm.FieldMaxRetention, Caps: fsm.Caps{MaxRetentionSeconds: seconds}}
+	return fsm.Command{Op: fsm.OpUpdateSpool, QuotaFields: fsm.FieldMaxRetention, Quotas: fsm.Quotas{MaxRetentionSeconds: seconds}}
 }
 
 func claim(op fsm.Op, key string) fsm.Command {

@@ -28,7 +28,7 @@ func (s scenario) observe(version fsm.Version, fill func(*backlog, int), ageSeco
 		for ; r.Code == fsm.CodeCatchingUp; *repeats++ {
 			r = b.apply(c)[0]
 		}
-		if c.CapFields&fsm.FieldMaxRetention != 0 { // The API reads the usage afterwards.
+		if c.QuotaFields&fsm.FieldMaxRetention != 0 { // The API reads the usage afterwards.
 			r.Spool = &b.m.ImageAt(b.nowMs).Read(fsm.Query{Kind: fsm.QuerySpool, Spool: spool}).Spools[0]
 		}
 		note(fmt.Sprint("command ", c.Op), r)

@@ -45,7 +45,7 @@ func bundled(c fsm.Command) fsm.Command {
 }
 
 func scenarios() []scenario {
-	quota := func(caps fsm.Caps) []fsm.Command { return []fsm.Command{{Op: fsm.OpSetCaps, Caps: caps}} }
+	quota := func(quotas fsm.Quotas) []fsm.Command { return []fsm.Command{{Op: fsm.OpSetQuotas, Quotas: quotas}} }
 	deadLetters := update(fsm.FieldDeadLetterQueue|fsm.FieldDeadLetterExpired, fsm.Settings{DeadLetterQueue: "other", DeadLetterExpired: true})
 	inSpool, attempt := keyed("new"), keyed("attempt")
 	inSpool.Spool, attempt.Attempt = spool, 1
@@ -68,9 +68,9 @@ func scenarios() []scenario {
 		{name: "resume", commands: func(b *backlog) []fsm.Command { return []fsm.Command{{Op: fsm.OpResume, AtMs: b.nowMs + 1}} }},
 		{name: "send", commands: sends},
 		{name: "send with a priority and a time", commands: always(urgent)},
-		{"send at a quota of messages", quota(fsm.Caps{MaxMessages: 1}), sends},
-		{"send at a quota of keys", quota(fsm.Caps{MaxDedupKeys: 1}), sends},
-		{"ack and send at a quota", quota(fsm.Caps{MaxDataBytes: 1}), onLease(fsm.Command{Op: fsm.OpAckAndSend, Queue: "other", Payload: "xx"})},
+		{"send at a quota of messages", quota(fsm.Quotas{MaxMessages: 1}), sends},
+		{"send at a quota of keys", quota(fsm.Quotas{MaxDedupKeys: 1}), sends},
+		{"ack and send at a quota", quota(fsm.Quotas{MaxDataBytes: 1}), onLease(fsm.Command{Op: fsm.OpAckAndSend, Queue: "other", Payload: "xx"})},
 		{name: "receive", commands: receives},
 		{"receive with a tenant limit", []fsm.Command{update(fsm.FieldTenantConcurrency, fsm.Settings{TenantConcurrency: 1})}, receives},
 		{"dead-letter", []fsm.Command{deadLetters}, always(fsm.Command{Op: fsm.OpDeadLetter, Queue: "q", Count: batch})},
@@ -114,10 +114,10 @@ func scenarios() []scenario {
 			fsm.Command{Op: fsm.OpUpdateThisQueue, Queue: "q", Patch: fsm.Patch{Set: fsm.FieldPaused, To: fsm.Settings{Paused: true}}},
 		)},
 		{name: "create a queue", commands: always(fsm.Command{Op: fsm.OpCreateQueue, Queue: "new"})},
-		{"create a queue at the quota", quota(fsm.Caps{MaxQueues: 1}), always(fsm.Command{Op: fsm.OpCreateQueue, Queue: "new"})},
+		{"create a queue at the quota", quota(fsm.Quotas{MaxQueues: 1}), always(fsm.Command{Op: fsm.OpCreateQueue, Queue: "new"})},
 		{name: "delete a queue", commands: always(fsm.Command{Op: fsm.OpDeleteQueue, Queue: "q", Drain: true}, fsm.Command{Op: fsm.OpDeleteQueue, Queue: "q"})},
-		{name: "limit a spool's retention", commands: always(fsm.Command{Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxRetentionSeconds: 60}}, fsm.Command{Op: fsm.OpSetCaps})},
-		{name: "suspend a spool", commands: always(fsm.Command{Op: fsm.OpUpdateSpool, CapFields: fsm.FieldSuspended, Suspended: true})},
+		{name: "limit a spool's retention", commands: always(fsm.Command{Op: fsm.OpSetQuotas, Quotas: fsm.Quotas{MaxRetentionSeconds: 60}}, fsm.Command{Op: fsm.OpSetQuotas})},
+		{name: "suspend a spool", commands: always(fsm.Command{Op: fsm.OpUpdateSpool, QuotaFields: fsm.FieldSuspended, Suspended: true})},
 		{name: "delete spools", commands: always(
 			fsm.Command{Op: fsm.OpCreateSpool, Spool: "new"}, fsm.Command{Op: fsm.OpDeleteSpool, Spool: "new"}, fsm.Command{Op: fsm.OpDeleteSpool},
 		)},

@@ -65,12 +65,12 @@ func (s *Store) FindCredential(id string) (Credential, error) {
 	defer cancel()
 	s.readAllMu.Lock()
 	defer s.readAllMu.Unlock()
-	answer, err := s.cluster.Read(ctx, ListQuery)
+	result, err := s.cluster.Read(ctx, ListQuery)
 	if err != nil {
 		return Credential{}, err
 	}
 	recent := make(map[string]Credential)
-	for _, d := range answer.Documents {
+	for _, d := range result.Documents {
 		if digest, ok := ParseDigest(d.Name); ok && !index.stored.keys[digest].usable() {
 			derive(*masters, digest, recent)
 		}

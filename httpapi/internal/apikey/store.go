@@ -17,7 +17,7 @@ type Cluster interface {
 	// Do proposes a command.
 	Do(context.Context, *fsm.Command) (fsm.Result, error)
 	// Read returns a result that reflects every committed change.
-	Read(context.Context, fsm.Query) (fsm.Answer, error)
+	Read(context.Context, fsm.Query) (fsm.QueryResult, error)
 	// Documents returns this node's copy of the documents of a kind, and a channel that is closed when they
 	// change.
 	Documents(fsm.DocumentKind) ([]fsm.DocumentInfo, <-chan struct{})

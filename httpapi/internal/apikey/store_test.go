@@ -30,9 +30,9 @@ func (c *testCluster) Do(_ context.Context, command *fsm.Command) (fsm.Result, e
 	return c.machine.Apply(c.index, fsm.Batch{NowMs: 1, Commands: []fsm.Command{*command}})[0], nil
 }
 
-func (c *testCluster) Read(_ context.Context, q fsm.Query) (fsm.Answer, error) {
+func (c *testCluster) Read(_ context.Context, q fsm.Query) (fsm.QueryResult, error) {
 	if err := c.onRead(); err != nil {
-		return fsm.Answer{}, err
+		return fsm.QueryResult{}, err
 	}
 	return c.machine.Read(1, q), nil
 }

@@ -50,10 +50,10 @@ func explainQuotas(s *fsm.SpoolInfo, showQuotas bool) (_ Explanation, isTight bo
 		unit        string
 		used, limit uint64
 	}{
-		{"messages", s.Messages, s.Caps.MaxMessages},
-		{"payload bytes", s.DataBytes, s.Caps.MaxDataBytes},
-		{"deduplication keys", s.DedupKeys, s.Caps.MaxDedupKeys},
-		{"queues", s.Queues, s.Caps.MaxQueues},
+		{"messages", s.Messages, s.Quotas.MaxMessages},
+		{"payload bytes", s.DataBytes, s.Quotas.MaxDataBytes},
+		{"deduplication keys", s.DedupKeys, s.Quotas.MaxDedupKeys},
+		{"queues", s.Queues, s.Quotas.MaxQueues},
 	}
 	severity := fsm.SeverityWarning
 	state := "nearly full"

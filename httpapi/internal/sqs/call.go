@@ -16,8 +16,8 @@ import (
 type Broker interface {
 	Do(ctx context.Context, c *fsm.Command) (fsm.Result, error)
 	DoAll(ctx context.Context, cs []fsm.Command) []fsm.Outcome
-	Read(ctx context.Context, q fsm.Query) (fsm.Answer, error)
-	ReadStale(ctx context.Context, q fsm.Query) (fsm.Answer, error)
+	Read(ctx context.Context, q fsm.Query) (fsm.QueryResult, error)
+	ReadStale(ctx context.Context, q fsm.Query) (fsm.QueryResult, error)
 }
 
 // Adapter runs the actions of the AWS APIs, such as SendMessage. It is safe for concurrent use.
@@ -140,18 +140,18 @@ func (c *Call) do(command *fsm.Command) (fsm.Result, *wire.Error) {
 }
 
 // read runs a linearizable query in the call's spool.
-func (c *Call) read(q fsm.Query) (fsm.Answer, *wire.Error) { return c.readIn(c.Spool, q) }
+func (c *Call) read(q fsm.Query) (fsm.QueryResult, *wire.Error) { return c.readIn(c.Spool, q) }
 
-func (c *Call) readIn(spool string, q fsm.Query) (fsm.Answer, *wire.Error) {
+func (c *Call) readIn(spool string, q fsm.Query) (fsm.QueryResult, *wire.Error) {
 	q.Spool = spool
 	if c.Memory != nil {
 		if err := c.Memory.Reserve(q); err != nil {
-			return fsm.Answer{}, wire.Unavailable(fsm.CauseOf(err))
+			return fsm.QueryResult{}, wire.Unavailable(fsm.CauseOf(err))
 		}
 	}
-	answer, err := c.adapter.Broker.Read(c.ctx, q)
+	result, err := c.adapter.Broker.Read(c.ctx, q)
 	if err != nil {
-		return answer, wire.Unavailable(fsm.CauseOf(err))
+		return result, wire.Unavailable(fsm.CauseOf(err))
 	}
-	return answer, c.errorOf(&fsm.Result{Code: answer.Code}, nil)
+	return result, c.errorOf(&fsm.Result{Code: result.Code}, nil)
 }

@@ -115,10 +115,10 @@ func errorOfFull(r *fsm.Result) *wire.Error {
 	if full := r.FullNode(); full != nil {
 		return nodeFull.Errorf("%s%s", full.Advice(), diskspace.OldDataSentence(r.Max))
 	}
-	if r.Cap == fsm.CapDedupKeys {
+	if r.Quota == fsm.QuotaDedupKeys {
 		return wire.RequestThrottled.Errorf("The spool has reached its quota of %d deduplication keys, so the message was not stored. "+
 			"Sends to standard queues use keys too. Wait for keys to expire or raise the quota, and then retry.", r.Max)
 	}
-	unit := map[fsm.CapKind]string{fsm.CapMessages: "messages", fsm.CapDataBytes: "bytes"}[r.Cap]
+	unit := map[fsm.QuotaKind]string{fsm.QuotaMessages: "messages", fsm.QuotaDataBytes: "bytes"}[r.Quota]
 	return wire.RequestThrottled.Errorf("The spool has reached its quota of %d %s, so the message was not stored. Consume messages or raise the quota, and then retry.", r.Max, unit)
 }

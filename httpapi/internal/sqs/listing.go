@@ -86,17 +86,17 @@ func (c *Call) pageStart(valid func(name string) bool) (after string, err *wire.
 func (c *Call) findQueues(query fsm.Query, enough int, match func(*fsm.QueueStats) bool) (names []string, err *wire.Error) {
 	query.Kind, query.Limit = fsm.QueryQueues, maxPage
 	for {
-		answer, err := c.read(query)
+		result, err := c.read(query)
 		if err != nil {
 			return nil, err
 		}
-		for i := range answer.Queues {
-			q := &answer.Queues[i]
+		for i := range result.Queues {
+			q := &result.Queues[i]
 			if query.After = q.Name; match(q) {
 				names = append(names, q.Name)
 			}
 		}
-		if !answer.More || len(names) >= enough {
+		if !result.More || len(names) >= enough {
 			return names, nil
 		}
 	}

@@ -184,17 +184,17 @@ func (c *Call) findSpool(account string) (string, *wire.Error) {
 		return spool.(string), nil
 	}
 	for query := (fsm.Query{Kind: fsm.QuerySpools, Limit: maxPage}); ; {
-		answer, err := c.read(query)
+		result, err := c.read(query)
 		if err != nil {
 			return "", err
 		}
-		for i := range answer.Spools {
-			if query.After = answer.Spools[i].Name; c.isAccountOf(query.After, account) {
+		for i := range result.Spools {
+			if query.After = result.Spools[i].Name; c.isAccountOf(query.After, account) {
 				c.adapter.spools.Store(strings.Clone(account), query.After)
 				return query.After, nil
 			}
 		}
-		if !answer.More {
+		if !result.More {
 			return "", errNoQueue
 		}
 	}

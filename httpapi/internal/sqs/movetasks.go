@@ -54,9 +54,9 @@ func asResource(parameter string, err *wire.Error) *wire.Error {
 
 // moveJobs returns the move jobs of the call's queue, newest first.
 func (c *Call) moveJobs() ([]fsm.Job, *wire.Error) {
-	answer, err := c.read(fsm.Query{Kind: fsm.QueryJobs, Queue: c.Queue})
+	result, err := c.read(fsm.Query{Kind: fsm.QueryJobs, Queue: c.Queue})
 	var jobs []fsm.Job
-	for _, j := range slices.Backward(answer.Jobs) {
+	for _, j := range slices.Backward(result.Jobs) {
 		if j.Action == fsm.ActionMove {
 			jobs = append(jobs, j)
 		}
@@ -203,8 +203,8 @@ func cancelMoveTask(c *Call) *wire.Error {
 		return asResource("SourceArn", err)
 	}
 	moved := jobs[i].Done // This count from before the stop is the fallback if the read below fails.
-	if answer, err := c.read(fsm.Query{Kind: fsm.QueryJobs, Queue: c.Queue, Name: c.JobID}); err == nil {
-		moved = answer.Jobs[0].Done
+	if result, err := c.read(fsm.Query{Kind: fsm.QueryJobs, Queue: c.Queue, Name: c.JobID}); err == nil {
+		moved = result.Jobs[0].Done
 	}
 	c.Response.Number("ApproximateNumberOfMessagesMoved", moved)
 	return nil

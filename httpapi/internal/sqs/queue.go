@@ -78,7 +78,7 @@ func (cache *metadataCache) decode(number uint64, text string) *metadata {
 }
 
 // queueOf returns the first queue in a query's result.
-func (c *Call) queueOf(a *fsm.Answer) queue {
+func (c *Call) queueOf(a *fsm.QueryResult) queue {
 	stats := &a.Queues[0]
 	number := cmp.Or(a.QueueNumber, stats.Stats.AsOf.Last.Queue)
 	return queue{stats, number, a.IDs, c.adapter.metadata.decode(number, stats.Metadata.Text)}
@@ -86,23 +86,23 @@ func (c *Call) queueOf(a *fsm.Answer) queue {
 
 // readQueue reads a queue of the call's spool linearizably, without its statistics.
 func (c *Call) readQueue(name string) (queue, *wire.Error) {
-	answer, err := c.read(fsm.Query{Kind: fsm.QueryQueue, Queue: name})
+	result, err := c.read(fsm.Query{Kind: fsm.QueryQueue, Queue: name})
 	if err != nil {
 		return queue{}, err
 	}
-	return c.queueOf(&answer), nil
+	return c.queueOf(&result), nil
 }
 
 // readStats reads the call's queue linearizably, with its statistics.
 func (c *Call) readStats() (queue, *wire.Error) {
-	answer, err := c.read(fsm.Query{Kind: fsm.QueryQueues, Names: []string{c.Queue}, Limit: 1})
+	result, err := c.read(fsm.Query{Kind: fsm.QueryQueues, Names: []string{c.Queue}, Limit: 1})
 	switch {
 	case err != nil:
 		return queue{}, err
-	case len(answer.Queues) == 0:
+	case len(result.Queues) == 0:
 		return queue{}, errNoQueue
 	}
-	return c.queueOf(&answer), nil
+	return c.queueOf(&result), nil
 }
 
 // plan calls prepare() with the call's queue from this node's local state. That state may be stale. If the
@@ -174,7 +174,7 @@ func (c *Call) catchUp() {
 	}
 	committed, err := c.adapter.Broker.Read(ctx, query)
 	for err == nil && ctx.Err() == nil {
-		var local fsm.Answer
+		var local fsm.QueryResult
 		if local, err = c.adapter.Broker.ReadStale(ctx, query); local.AppliedIndex >= committed.AppliedIndex {
 			return
 		}

@@ -14,18 +14,18 @@ type topic struct {
 	meta *metadata // shared with other calls; clone it before changing it
 }
 
-func (c *Call) topicOf(a *fsm.Answer) topic {
+func (c *Call) topicOf(a *fsm.QueryResult) topic {
 	stats := &a.Topics[0]
 	return topic{stats, c.adapter.metadata.decode(stats.Number, stats.Metadata.Text)}
 }
 
 // readTopic reads a topic of the call's spool linearizably, with its subscriptions.
 func (c *Call) readTopic(name string) (topic, *wire.Error) {
-	answer, err := c.read(fsm.Query{Kind: fsm.QueryTopic, Topic: name})
+	result, err := c.read(fsm.Query{Kind: fsm.QueryTopic, Topic: name})
 	if err != nil {
 		return topic{}, err
 	}
-	return c.topicOf(&answer), nil
+	return c.topicOf(&result), nil
 }
 
 // changeTopic reads the call's topic and passes it to the "decide" callback, which gets the zero value if
@@ -139,12 +139,12 @@ func (c *Call) eachTopic(visit func(*fsm.TopicStats) (full bool, err *wire.Error
 		return "", err
 	}
 	for {
-		answer, err := c.read(query)
+		result, err := c.read(query)
 		if err != nil {
 			return "", err
 		}
-		for i := range answer.Topics {
-			t := &answer.Topics[i]
+		for i := range result.Topics {
+			t := &result.Topics[i]
 			if nativeTopicName(awsName(t.Name)) != "" {
 				if full, err := visit(t); full || err != nil {
 					return tokenAfter(query.After), err
@@ -152,7 +152,7 @@ func (c *Call) eachTopic(visit func(*fsm.TopicStats) (full bool, err *wire.Error
 			}
 			query.After = t.Name
 		}
-		if !answer.More {
+		if !result.More {
 			return "", nil
 		}
 	}

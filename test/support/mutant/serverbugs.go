@@ -121,11 +121,11 @@ var ServerBugs = []Bug{{
 }, {
 	Name: "deposed-leader-keeps-proposed-bytes", Breaks: "the entries that a deposed leader had in flight count toward its overload limit for good",
 	Rules: []string{"accounts"},
-	Edits: []Edit{{"cluster/internal/propose/batcher.go", "b.queue.pace.abandon(p.mark)", unless}},
+	Edits: []Edit{{"cluster/internal/propose/batcher.go", "b.queue.limiter.abandon(p.mark)", unless}},
 }, {
 	Name: "deposed-leader-keeps-queued-bytes", Breaks: "the commands that a deposed leader had queued count toward its overload limit for good",
 	Rules: []string{"accounts"},
-	Edits: []Edit{{"cluster/internal/propose/batcher.go", "queue := b.queue.drain()", "before := b.queue.pace; OLD; if BUG { b.queue.pace = before }"}},
+	Edits: []Edit{{"cluster/internal/propose/batcher.go", "queue := b.queue.drain()", "before := b.queue.limiter; OLD; if BUG { b.queue.limiter = before }"}},
 }, {
 	Name: "deposed-receive-finds-nothing", Breaks: "a deposed leader reports a receive that it has yet to apply as empty, although the lease is granted",
 	Rules: []string{"requests"},
@@ -229,7 +229,7 @@ var ServerBugs = []Bug{{
 }, {
 	Name: "forwarded-bytes-kept", Breaks: "the commands that a follower had forwarded to a deposed leader count toward its overload limit for good",
 	Rules: []string{"accounts"},
-	Edits: []Edit{{"cluster/internal/propose/forwarder.go", "f.queue.pace.abandon(fr.mark)", unless}},
+	Edits: []Edit{{"cluster/internal/propose/forwarder.go", "f.queue.limiter.abandon(fr.mark)", unless}},
 }, {
 	Name: "free-slot-wakes-nobody", Breaks: "an ack that frees a tenant's slot wakes no long poll",
 	Rules: []string{"wakes"},
@@ -415,7 +415,7 @@ var ServerBugs = []Bug{{
 	Rules: []string{"messages", "keys", "fanout", "requests"},
 	Edits: []Edit{
 		{"cluster/internal/propose/batcher.go", "awaited bool", "OLD; wasShared bool"},
-		{"cluster/internal/propose/overlap.go", "b.inFlight = append(b.inFlight, p)", "OLD; p.wasShared = b.queue.pace.limits() && p.hasOrdinary() && p.express > 0"},
+		{"cluster/internal/propose/overlap.go", "b.inFlight = append(b.inFlight, p)", "OLD; p.wasShared = b.queue.limiter.limits() && p.hasOrdinary() && p.express > 0"},
 		{"cluster/internal/propose/batcher.go", "b.end(p, nil, cmp.Or(err, Unknown(", "if BUG && err != nil && p.wasShared { err = fsm.ErrNoLeader }; OLD"},
 	},
 }, {
@@ -425,7 +425,7 @@ var ServerBugs = []Bug{{
 }, {
 	Name: "small-sends-bypass-the-limit", Breaks: "the overload limit ignores small commands",
 	Rules: []string{"service"},
-	Edits: []Edit{{"cluster/internal/propose/pace.go", "!i.cmd.Stores()", "OLD || BUG && i.bytes() <= largeMessageBytes*i.cmd.Len()"}},
+	Edits: []Edit{{"cluster/internal/propose/limiter.go", "!i.cmd.Stores()", "OLD || BUG && i.bytes() <= largeMessageBytes*i.cmd.Len()"}},
 }, {
 	Name: "snapshot-awaited-for-ever", Breaks: "a follower waits without a limit for the rest of a snapshot, and cannot vote meanwhile",
 	Rules: []string{"liveness"},
@@ -475,7 +475,7 @@ var ServerBugs = []Bug{{
 	Edits: []Edit{
 		{"cluster/reads.go", "import (", `OLD memo "sync"`},
 		{"cluster/reads.go", "const maxHeavyReads", "var earlier memo.Map; OLD"},
-		{"cluster/reads.go", "a := n.replica.Read(q)", `OLD; if BUG && a.Code == fsm.CodeOK && len(a.Queues) > 0 { old, _ := earlier.LoadOrStore([3]any{q.Kind, q.Queue, time.Now().Unix()}, a); return old.(fsm.Answer) }`},
+		{"cluster/reads.go", "a := n.replica.Read(q)", `OLD; if BUG && a.Code == fsm.CodeOK && len(a.Queues) > 0 { old, _ := earlier.LoadOrStore([3]any{q.Kind, q.Queue, time.Now().Unix()}, a); return old.(fsm.QueryResult) }`},
 	},
 }, {
 	Name: "stall-goes-unnoticed", Breaks: "a leader that commits nothing is healthy, and keeps leading",

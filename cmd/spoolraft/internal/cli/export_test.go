@@ -81,7 +81,7 @@ func stateOf2001(t *testing.T) *fsm.Machine {
 	r := do(fsm.Command{Op: fsm.OpReceive, Queue: "q"})
 	do(fsm.Command{Op: fsm.OpFail, Token: fsm.Token{Sort: fsm.Lease, Queue: r.ID.Queue, Message: r.ID.Message, Moves: r.Moves}})
 	do(fsm.Command{Op: fsm.OpReceive, Queue: "q"})
-	do(fsm.Command{Op: fsm.OpSetCaps, Suspended: true})
+	do(fsm.Command{Op: fsm.OpSetQuotas, Suspended: true})
 	return m
 }
 

@@ -44,7 +44,7 @@ type commandLine struct {
 	Mode          string         `json:"mode,omitempty"` // how a queue is deleted: force or drain
 	UID           string         `json:"uid,omitempty"`
 	Settings      map[string]any `json:"settings,omitempty"` // only the settings that the command sets
-	Caps          map[string]any `json:"caps,omitempty"`
+	Quotas        map[string]any `json:"caps,omitempty"`
 	ClusterID     string         `json:"clusterId,omitempty"`
 	Version       fsm.Version    `json:"version,omitempty"` // the log version that the cluster upgrades to
 	Result        *resultLine    `json:"result,omitempty"`
@@ -82,7 +82,7 @@ const (
 // opNames holds the printed name of each op. If the API has a matching operation, the name is the one that
 // metrics use for that operation.
 var opNames = map[fsm.Op]string{
-	fsm.OpInit: "init", fsm.OpSetCaps: "set_caps",
+	fsm.OpInit: "init", fsm.OpSetQuotas: "set_caps",
 	fsm.OpCreateQueue: "queue_create", fsm.OpUpdateQueue: "queue_update", fsm.OpDeleteQueue: "queue_delete",
 	fsm.OpSend: "send", fsm.OpReceive: "receive", fsm.OpReceiveMany: "receive_batch", fsm.OpAck: "ack", fsm.OpNack: "nack", fsm.OpRelease: "release",
 	fsm.OpFail: "fail", fsm.OpDiscard: "discard", fsm.OpRenew: "renew", fsm.OpRecover: "recover", fsm.OpAckAndSend: "ack_and_send",
@@ -206,32 +206,32 @@ func describeCommand(c *fsm.Command, payloads bool) commandLine {
 		if c.Drain {
 			l.Mode = "drain"
 		}
-	case fsm.OpSetCaps, fsm.OpCreateSpool:
-		l.Caps = capsOf(c, ^fsm.CapField(0))
+	case fsm.OpSetQuotas, fsm.OpCreateSpool:
+		l.Quotas = quotasOf(c, ^fsm.QuotaField(0))
 	case fsm.OpUpdateSpool:
-		l.Caps = capsOf(c, c.CapFields)
+		l.Quotas = quotasOf(c, c.QuotaFields)
 	}
 	return l
 }
 
-// capsOf returns the quotas of c whose bits are set in the given mask, keyed by their names in the API.
-func capsOf(c *fsm.Command, set fsm.CapField) map[string]any {
-	caps := map[string]any{}
-	add := func(field fsm.CapField, name string, value any) {
+// quotasOf returns the quotas of c whose bits are set in the given mask, keyed by their names in the API.
+func quotasOf(c *fsm.Command, set fsm.QuotaField) map[string]any {
+	quotas := map[string]any{}
+	add := func(field fsm.QuotaField, name string, value any) {
 		if set&field != 0 {
-			caps[name] = value
+			quotas[name] = value
 		}
 	}
-	add(fsm.FieldMaxMessages, "maxMessages", c.Caps.MaxMessages)
-	add(fsm.FieldMaxDataBytes, "maxDataBytes", c.Caps.MaxDataBytes)
-	add(fsm.FieldMaxDedupKeys, "maxDedupKeys", c.Caps.MaxDedupKeys)
-	add(fsm.FieldMaxQueues, "maxQueues", c.Caps.MaxQueues)
-	add(fsm.FieldMaxRetention, "maxRetentionSeconds", c.Caps.MaxRetentionSeconds)
-	if c.Caps.MaxSchedules > 0 || c.CapFields&fsm.FieldMaxSchedules != 0 {
-		caps["maxSchedules"] = c.Caps.MaxSchedules
+	add(fsm.FieldMaxMessages, "maxMessages", c.Quotas.MaxMessages)
+	add(fsm.FieldMaxDataBytes, "maxDataBytes", c.Quotas.MaxDataBytes)
+	add(fsm.FieldMaxDedupKeys, "maxDedupKeys", c.Quotas.MaxDedupKeys)
+	add(fsm.FieldMaxQueues, "maxQueues", c.Quotas.MaxQueues)
+	add(fsm.FieldMaxRetention, "maxRetentionSeconds", c.Quotas.MaxRetentionSeconds)
+	if c.Quotas.MaxSchedules > 0 || c.QuotaFields&fsm.FieldMaxSchedules != 0 {
+		quotas["maxSchedules"] = c.Quotas.MaxSchedules
 	}
 	add(fsm.FieldSuspended, "suspended", c.Suspended)
-	return caps
+	return quotas
 }
 
 // settingsOf returns the settings that a patch carries, by their names in the API.

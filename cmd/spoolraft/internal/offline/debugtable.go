@@ -168,7 +168,7 @@ func details(c commandLine) (d []string) {
 			d = append(d, s)
 		}
 	}
-	for _, v := range []map[string]any{c.Settings, c.Caps} {
+	for _, v := range []map[string]any{c.Settings, c.Quotas} {
 		if text, err := json.Marshal(v); err == nil && len(v) > 0 {
 			d = append(d, string(text))
 		}

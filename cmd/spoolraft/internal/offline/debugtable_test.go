@@ -40,7 +40,7 @@ func TestDebugLogOutput(t *testing.T) {
 		{Index: 3, Term: 2, Kind: storage.EntryBatch, AppendedAt: at, Batch: fsm.Batch{NowMs: at.UnixMilli()}, Replayed: true, Hash: 1},
 		{Index: 4, Term: 2, Kind: storage.EntryBatch, AppendedAt: at, Batch: fsm.Batch{NowMs: at.UnixMilli() + 1, Commands: []fsm.Command{
 			{Op: fsm.OpInit, Secret: fsm.Secret{1, 2, 3}, ClusterID: "c1"},
-			{Op: fsm.OpSetCaps, Spool: "other", Caps: fsm.Caps{MaxMessages: 5}, Suspended: true},
+			{Op: fsm.OpSetQuotas, Spool: "other", Quotas: fsm.Quotas{MaxMessages: 5}, Suspended: true},
 			{Op: fsm.OpUpdateQueue, Spool: "other", Queue: "q", Patch: fsm.FullPatch(fsm.DefaultSettings())},
 			{Op: fsm.OpDeleteQueue, Spool: "default", Queue: "q", UID: "u1"},
 			{Op: fsm.OpSend, Spool: "default", Queue: "q", Keyed: true, Key: fsm.FingerprintOf("k"), Payload: "hello", DelaySeconds: 90},

@@ -105,7 +105,7 @@ func TestAnAnswerEndsARunOfFailures(t *testing.T) {
 func TestARestEndsWithAnAnswerOrAShutdown(t *testing.T) {
 	for _, shutdown := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			var p pace
+			var p slowdown
 			var continued atomic.Int64
 			running, stop := context.WithCancel(t.Context())
 			defer stop()

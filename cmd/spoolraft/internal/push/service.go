@@ -38,11 +38,11 @@ type Config struct {
 
 // Service posts messages to one address. It is safe for concurrent use.
 type Service struct {
-	config Config
-	header http.Header
-	client *http.Client
-	policy policy
-	pace   pace
+	config   Config
+	header   http.Header
+	client   *http.Client
+	policy   policy
+	slowdown slowdown
 }
 
 // New checks the configuration. It makes no request.
@@ -77,7 +77,7 @@ func (s *Service) Post(ctx, running context.Context, d *client.Delivery) (client
 // conclude returns what a result means for its message, once the slot may take another. The slot rests under the
 // message's lease, so that the queue charges the time to the tenant that was turned away.
 func (s *Service) conclude(running context.Context, d *client.Delivery, status int, retryAfter time.Duration) (client.Op, time.Duration) {
-	defer s.pace.rest(running, status)
+	defer s.slowdown.rest(running, status)
 	return s.policy.decide(d, status, retryAfter)
 }
 

@@ -27,7 +27,7 @@ func TestARefusedQueueFileHoldsItsTopicsAndIsRetried(t *testing.T) {
 		return r.Code, err
 	}
 	setQuota := func(queues uint64) {
-		if code, err := do(fsm.Command{Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxQueues: queues}}); code != fsm.CodeOK || err != nil {
+		if code, err := do(fsm.Command{Op: fsm.OpSetQuotas, Quotas: fsm.Quotas{MaxQueues: queues}}); code != fsm.CodeOK || err != nil {
 			t.Fatal(code, err)
 		}
 	}

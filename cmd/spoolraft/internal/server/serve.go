@@ -188,7 +188,7 @@ func (c *Config) cluster(secrets *secrets, logger *slog.Logger) cluster.Config {
 		Gossip:        discovery.GossipConfig{Listen: c.Gossip, Join: c.Join},
 		Expect:        c.Expect,
 		LogStore:      c.LogStore,
-		Caps:          c.Caps,
+		Quotas:        c.Quotas,
 		Clock:         testClock(),
 		SnapshotBytes: testBytes(snapshotBytes),
 		SegmentBytes:  int(testBytes(segmentBytes)),

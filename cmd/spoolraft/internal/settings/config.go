@@ -41,7 +41,7 @@ type Config struct {
 	MaxPayload   int
 	Memory       budget.Size
 	ScrubRate    budget.Size
-	Caps         fsm.Caps
+	Quotas       fsm.Quotas
 	LogLevel     slog.Level
 	AccessLog    bool
 	Faults       bool
@@ -118,9 +118,9 @@ func (c *Config) AddFlags(f *pflag.FlagSet) {
 	f.IntVar(&c.MaxPayload, "max-payload", defaultMaxPayload, "maximum payload size in bytes, including attributes")
 	f.TextVar(&c.Memory, "memory", budget.Size(0), "memory budget of the node, as a `size` such as 1700MiB (default: GOMEMLIMIT, or else 90% of the container's limit or 75% of the machine's memory)")
 	f.TextVar(&c.ScrubRate, "scrub-rate", budget.Size(cluster.DefaultScrubRate), "`size` of the payloads on disk that the node checks for damage each second (0: none)")
-	f.Uint64Var(&c.Caps.MaxMessages, "max-messages", 0, "message quota of the default spool, applied at bootstrap only; change it with spoolraft spool update (0: unlimited)")
-	f.Uint64Var(&c.Caps.MaxDataBytes, "max-data-bytes", 0, "payload quota of the default spool in bytes, applied at bootstrap only (0: unlimited)")
-	f.Uint64Var(&c.Caps.MaxDedupKeys, "max-dedup-keys", 0, "deduplication key quota of the default spool, applied at bootstrap only (0: unlimited)")
+	f.Uint64Var(&c.Quotas.MaxMessages, "max-messages", 0, "message quota of the default spool, applied at bootstrap only; change it with spoolraft spool update (0: unlimited)")
+	f.Uint64Var(&c.Quotas.MaxDataBytes, "max-data-bytes", 0, "payload quota of the default spool in bytes, applied at bootstrap only (0: unlimited)")
+	f.Uint64Var(&c.Quotas.MaxDedupKeys, "max-dedup-keys", 0, "deduplication key quota of the default spool, applied at bootstrap only (0: unlimited)")
 	f.TextVar((*logLevel)(&c.LogLevel), "log-level", logLevel(slog.LevelInfo), "minimum log `level`: debug, info, warn or error")
 	f.BoolVar(&c.AccessLog, "access-log", false, "log every API request, without keys, tokens or payloads")
 	f.BoolVar(&c.MetricsNames, "metrics-names", true, "include the names of spools, queues and channels in /metrics, which requires no API key")

@@ -67,8 +67,8 @@ log-level: warn
 	if len(c.Join) != 2 || c.Join[1] != "b:2" || !c.InsecureAnyKey || c.LogLevel.String() != "WARN" {
 		t.Errorf("resolved to %+v", c)
 	}
-	if c.Caps != (fsm.Caps{MaxMessages: 10}) {
-		t.Errorf("caps are %+v", c.Caps)
+	if c.Quotas != (fsm.Quotas{MaxMessages: 10}) {
+		t.Errorf("caps are %+v", c.Quotas)
 	}
 }
 
@@ -109,7 +109,7 @@ func TestDefaults(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if c.Expect != 1 || c.LogStore != "wal" || c.MaxPayload != 1<<20 || c.AccessLog || c.Caps != (fsm.Caps{}) {
+	if c.Expect != 1 || c.LogStore != "wal" || c.MaxPayload != 1<<20 || c.AccessLog || c.Quotas != (fsm.Quotas{}) {
 		t.Errorf("resolved to %+v", c)
 	}
 }

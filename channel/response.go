@@ -10,9 +10,9 @@ import (
 
 const maxPassedHeaders = 32
 
-// PassedAnswer configures an http step to pass its response on. The client that called the channel then
+// PassedResponse configures an http step to pass its response on. The client that called the channel then
 // gets the status and selected headers of the response that the step received.
-type PassedAnswer struct {
+type PassedResponse struct {
 	Headers []string // canonical header names
 	// FinalStatuses are the 3xx and 4xx statuses that complete a delivery instead of failing it.
 	FinalStatuses []int
@@ -21,11 +21,11 @@ type PassedAnswer struct {
 // ownHeaders are the response headers that each server sets for itself, so a step may not pass them on.
 var ownHeaders = []string{"Cache-Control", "Connection", "Content-Length", "Date", "Keep-Alive", "Proxy-Connection", "Te", "Trailer", "Transfer-Encoding", "Upgrade", "X-Request-Id"}
 
-func (p *PassedAnswer) of(r *http.Response) (a Answer) {
+func (p *PassedResponse) of(r *http.Response) (a Response) {
 	if p == nil {
 		return a
 	}
-	a = Answer{Status: r.StatusCode, Header: http.Header{}}
+	a = Response{Status: r.StatusCode, Header: http.Header{}}
 	for _, name := range p.Headers {
 		if values := r.Header[name]; len(values) > 0 {
 			a.Header[name] = values
@@ -34,19 +34,19 @@ func (p *PassedAnswer) of(r *http.Response) (a Answer) {
 	return a
 }
 
-func (p *PassedAnswer) isFinal(status int) bool {
+func (p *PassedResponse) isFinal(status int) bool {
 	return p != nil && slices.Contains(p.FinalStatuses, status)
 }
 
-func (a *Answer) set(name, value string) {
+func (a *Response) set(name, value string) {
 	if a.Header == nil {
 		a.Header = http.Header{}
 	}
 	a.Header.Set(name, value)
 }
 
-func (p *parser) passedAnswer(at string, raw []byte) *PassedAnswer {
-	a := &PassedAnswer{}
+func (p *parser) passedResponse(at string, raw []byte) *PassedResponse {
+	a := &PassedResponse{}
 	passes := func(name string) bool {
 		return isFieldName(name) && !slices.Contains(ownHeaders, textproto.CanonicalMIMEHeaderKey(name))
 	}

@@ -10,8 +10,8 @@ import (
 // restStep is the interval between requests to a service that turns them all away.
 const restStep = 100 * time.Millisecond
 
-// pace slows the worker down while its requests are turned away. It never affects what happens to a message.
-type pace struct {
+// slowdown slows the worker down while its requests are turned away. It never affects what happens to a message.
+type slowdown struct {
 	mu       sync.Mutex
 	refusals int           // since the latest answer
 	answered chan struct{} // closed by the next answer; nil until a slot rests
@@ -19,7 +19,7 @@ type pace struct {
 }
 
 // rest records the result of a request, and waits until its slot may take another message.
-func (p *pace) rest(ctx context.Context, status int) {
+func (p *slowdown) rest(ctx context.Context, status int) {
 	wait, answered := p.note(status)
 	if wait == 0 {
 		return
@@ -31,7 +31,7 @@ func (p *pace) rest(ctx context.Context, status int) {
 	}
 }
 
-func (p *pace) note(status int) (wait time.Duration, answered <-chan struct{}) {
+func (p *slowdown) note(status int) (wait time.Duration, answered <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if isAnswer(status) {

@@ -14,33 +14,33 @@ const (
 	overloadDelay = 5 * time.Second
 	// slowCommand is the time from which a command counts as slow.
 	slowCommand = 500 * time.Millisecond
-	// paceLife is how long a measurement limits a queue.
-	paceLife = 10 * time.Second
+	// rateLife is how long a measurement limits a queue.
+	rateLife = 10 * time.Second
 )
 
-// pace limits the bytes that are queued or in flight to what the disks and links complete within
+// byteLimiter limits the bytes that are queued or in flight to what the disks and links complete within
 // targetDelay. The zero value sets no limit.
-type pace struct {
+type byteLimiter struct {
 	open       int     // the bytes that are queued or in flight
 	express    int     // the part of them in the express lane
 	large      int     // the part of them of the kind [kindLarge]
 	completed  int     // the bytes that have had a result so far
 	rate       float64 // in bytes per second
 	measured   time.Time
-	slowSince  paceMark // the end of the first slow command, or zero while commands are quick
-	overloaded bool     // whether the backlog has reached overloadDelay since then
+	slowSince  arrival // the end of the first slow command, or zero while commands are quick
+	overloaded bool    // whether the backlog has reached overloadDelay since then
 }
 
-// paceMark records a command's arrival. That of a batch has its oldest command's arrival, and the bytes of all.
-type paceMark struct {
+// arrival records a command's arrival. That of a batch has its oldest command's arrival, and the bytes of all.
+type arrival struct {
 	bytes, express, large int
 	at                    time.Time
 	completed             int
 }
 
-// pacedBytes returns how much an item counts toward the limit. Commands that store nothing are exempt,
+// limitedBytes returns how much an item counts toward the limit. Commands that store nothing are exempt,
 // because refusing receives and acks would only add to the backlog.
-func pacedBytes(i *Item) int {
+func limitedBytes(i *Item) int {
 	if !i.cmd.Stores() {
 		return 0
 	}
@@ -48,17 +48,17 @@ func pacedBytes(i *Item) int {
 }
 
 // limits reports whether commands are slow enough for the limit to apply.
-func (p *pace) limits() bool {
+func (p *byteLimiter) limits() bool {
 	if p.slowSince.at.IsZero() {
 		return false
 	}
 	mayBeHiccup := time.Since(p.slowSince.at) < slowCommand // Fast hardware clears its backlog in that time.
-	outdated := time.Since(p.measured) > paceLife
+	outdated := time.Since(p.measured) > rateLife
 	return !mayBeHiccup && !outdated
 }
 
 // limit returns the bytes that complete within targetDelay.
-func (p *pace) limit() int {
+func (p *byteLimiter) limit() int {
 	if !p.limits() {
 		return math.MaxInt32
 	}
@@ -66,7 +66,7 @@ func (p *pace) limit() int {
 }
 
 // refuses reports whether further commands must be refused, and notes the start of an overload.
-func (p *pace) refuses() bool {
+func (p *byteLimiter) refuses() bool {
 	if p.open < p.limit() {
 		return false
 	}
@@ -78,14 +78,14 @@ func (p *pace) refuses() bool {
 }
 
 // window returns how many bytes may be in flight. The rest stays in the queue, where consumers can overtake it.
-func (p *pace) window() int { return p.limit() / 2 }
+func (p *byteLimiter) window() int { return p.limit() / 2 }
 
-func (p *pace) enter(i *Item) paceMark {
-	bytes := pacedBytes(i)
+func (p *byteLimiter) enter(i *Item) arrival {
+	bytes := limitedBytes(i)
 	if bytes == 0 {
-		return paceMark{}
+		return arrival{}
 	}
-	m := paceMark{bytes: bytes, at: time.Now(), completed: p.completed}
+	m := arrival{bytes: bytes, at: time.Now(), completed: p.completed}
 	if i.lane == laneExpress {
 		m.express = bytes
 	}
@@ -98,7 +98,7 @@ func (p *pace) enter(i *Item) paceMark {
 	return m
 }
 
-func (m *paceMark) add(next paceMark) {
+func (m *arrival) add(next arrival) {
 	if m.bytes == 0 || next.bytes > 0 && next.at.Before(m.at) {
 		m.at, m.completed = next.at, next.completed
 	}
@@ -108,7 +108,7 @@ func (m *paceMark) add(next paceMark) {
 }
 
 // abandon removes commands whose time says nothing about the hardware.
-func (p *pace) abandon(m paceMark) {
+func (p *byteLimiter) abandon(m arrival) {
 	p.open -= m.bytes
 	p.express -= m.express
 	p.large -= m.large
@@ -116,7 +116,7 @@ func (p *pace) abandon(m paceMark) {
 
 // complete removes commands that have their outcomes, and measures the rate since their arrival. Only the stored
 // bytes count, because a refusal is quick on any hardware.
-func (p *pace) complete(m paceMark, stored int) {
+func (p *byteLimiter) complete(m arrival, stored int) {
 	p.abandon(m)
 	p.completed += stored
 	// Commands that may have overtaken a backlog do not show how long it takes.
@@ -128,11 +128,11 @@ func (p *pace) complete(m paceMark, stored int) {
 	p.measured = time.Now()
 	took := p.measured.Sub(m.at)
 	if took < slowCommand || wasHiccup {
-		p.slowSince, p.overloaded = paceMark{}, false
+		p.slowSince, p.overloaded = arrival{}, false
 		return
 	}
 	if p.slowSince.at.IsZero() {
-		p.slowSince = paceMark{at: p.measured, completed: p.completed}
+		p.slowSince = arrival{at: p.measured, completed: p.completed}
 	}
 	p.overloaded = p.overloaded || took > overloadDelay
 	// Light traffic does not show the capacity. A full entry, behind another, might have taken no longer.

@@ -17,7 +17,7 @@ func TestOverloadRefusesSendsOfAnySizeButNoAcks(t *testing.T) {
 		if !ok || commandBytes(&acks) <= largeMessageBytes {
 			t.Fatal("the acks do not make a large command")
 		}
-		var p pace
+		var p byteLimiter
 		late := p.enter(send)
 		p.enter(send)
 		time.Sleep(2 * targetDelay)
@@ -57,7 +57,7 @@ func largeSendOf(bytes int) *Item {
 }
 
 // offer submits an item several times, and returns the marks of those that are admitted.
-func (p *pace) offer(i *Item, times int) (admitted []paceMark) {
+func (p *byteLimiter) offer(i *Item, times int) (admitted []arrival) {
 	for range times {
 		if p.assign([]*Item{i}); i.lane != laneClosed {
 			admitted = append(admitted, p.enter(i))
@@ -68,7 +68,7 @@ func (p *pace) offer(i *Item, times int) (admitted []paceMark) {
 
 func TestABurstIsAdmittedAfterOneSlowCommand(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var p pace
+		var p byteLimiter
 		slow := p.enter(largeSend())
 		time.Sleep(2 * time.Second)
 		p.complete(slow, slow.bytes)
@@ -82,8 +82,8 @@ func TestABurstIsAdmittedAfterOneSlowCommand(t *testing.T) {
 // The load is half of the capacity, and nothing completes for the first four seconds.
 func TestSendsAreAdmittedWhileTheBacklogOfAHiccupClears(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var p pace
-		var open []paceMark
+		var p byteLimiter
+		var open []arrival
 		send, refused := largeSend(), 0
 		for begun := time.Now(); time.Since(begun) < 10*time.Second; time.Sleep(20 * time.Millisecond) {
 			admitted := p.offer(send, 1)
@@ -104,7 +104,7 @@ func TestSendsAreAdmittedWhileTheBacklogOfAHiccupClears(t *testing.T) {
 
 func TestClientsThatEachWaitFourSecondsAreNoOverload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var p pace
+		var p byteLimiter
 		send := largeSend()
 		open := p.offer(send, 200)
 		for n := range 1000 {

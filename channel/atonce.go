@@ -23,7 +23,7 @@ const (
 // processed, all in one log entry. It ignores the on_backend_error setting, which can let a delivery
 // proceed while the store of keys is unavailable. Proceeding would be pointless here: the store and the
 // queue are in the same replicated state, so the queue would be unavailable too.
-func (ch *Channel) appendAtOnce(ctx context.Context, store AtomicStore, c Claim, l *load) error {
+func (ch *Channel) appendAtOnce(ctx context.Context, store atomicStore, c Claim, l *load) error {
 	if !ch.slots.take() {
 		return overloaded()
 	}
@@ -65,7 +65,7 @@ func (ch *Channel) appendAtOnce(ctx context.Context, store AtomicStore, c Claim,
 // the sender may never retry. The key makes that safe within its window.
 //
 // A repeat that is refused says nothing about the first attempt, so the outcome then stays unknown.
-func (ch *Channel) claimAndAppend(ctx context.Context, store AtomicStore, c Claim, m Message) (Decision, error) {
+func (ch *Channel) claimAndAppend(ctx context.Context, store atomicStore, c Claim, m Message) (Decision, error) {
 	begun, terms := time.Now(), ch.terms()
 	d, first := store.ClaimAndAppend(ctx, c, terms, m)
 	if !errors.Is(first, fsm.ErrUnknown) {

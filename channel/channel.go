@@ -185,7 +185,7 @@ func (ch *Channel) Deliver(ctx context.Context, d *Delivery) (body []byte, err e
 	}
 	ctx, cancel := context.WithTimeout(ctx, ch.config.Timeout)
 	defer cancel()
-	switch atomic, ok := ch.store.(AtomicStore); {
+	switch atomic, ok := ch.store.(atomicStore); {
 	case key == "":
 		err = ch.process(ctx, l, 0)
 	case ok && ch.onlyEnqueues():
@@ -237,7 +237,7 @@ func (ch *Channel) onlyEnqueues() bool {
 // Unchecked reports whether the channel would process incoming events without a duplicate check while its
 // store of deduplication keys is unavailable.
 func (ch *Channel) Unchecked() bool {
-	_, atomic := ch.store.(AtomicStore)
+	_, atomic := ch.store.(atomicStore)
 	dedup := ch.config.Deduplication
 	return dedup == nil || !dedup.Deny && !(atomic && ch.onlyEnqueues())
 }

@@ -14,13 +14,13 @@ import (
 
 // These are the defaults and inclusive limits of a configuration.
 const (
-	DefaultWindowSeconds = 300
-	MaxWindowSeconds     = fsm.MaxClaimWindowSeconds
+	defaultWindowSeconds = 300
+	maxWindowSeconds     = fsm.MaxClaimWindowSeconds
 	DefaultTimeoutMs     = 30_000
-	MaxTimeoutMs         = 3_600_000
+	maxTimeoutMs         = 3_600_000
 	DefaultMaxBodyBytes  = 1 << 20
 	MaxBodyBytes         = fsm.MaxPayloadBytes
-	MaxSteps             = 16
+	maxSteps             = 16
 
 	maxConcurrency = 100_000
 	maxPerSecond   = 1_000_000
@@ -115,7 +115,7 @@ func Parse(document []byte) (*Config, error) {
 	p.object("$", document, fields{
 		"deduplication":   func(at string, raw []byte) { c.Deduplication = p.deduplication(at, raw) },
 		"steps":           func(at string, raw []byte) { c.Steps = p.steps(at, raw) },
-		"timeout_ms":      p.integer(&timeoutMs, 1, MaxTimeoutMs),
+		"timeout_ms":      p.integer(&timeoutMs, 1, maxTimeoutMs),
 		"max_concurrency": p.integer(&c.MaxConcurrency, 1, maxConcurrency),
 		"rate_limit":      func(at string, raw []byte) { c.RateLimit = p.rateLimit(at, raw) },
 		"max_body_bytes":  p.integer(&c.MaxBodyBytes, 1, MaxBodyBytes),
@@ -159,7 +159,7 @@ func (p *parser) completeDeduplication(c *Config) {
 	if d.Header == "" && d.Member == "" && !hasProvidersKey {
 		p.fail("$.deduplication.header", "is missing")
 	}
-	d.Window = cmp.Or(d.Window, provider.window, DefaultWindowSeconds*time.Second)
+	d.Window = cmp.Or(d.Window, provider.window, defaultWindowSeconds*time.Second)
 }
 
 func (p *parser) deduplication(at string, raw []byte) *Deduplication {
@@ -167,7 +167,7 @@ func (p *parser) deduplication(at string, raw []byte) *Deduplication {
 	window, policy := 0, "allow"
 	p.object(at, raw, fields{
 		"header":           p.source(&d.Header, isFieldName, "a valid header name, or a path into the JSON body such as $.id"),
-		"window_secs":      p.integer(&window, 1, MaxWindowSeconds),
+		"window_secs":      p.integer(&window, 1, maxWindowSeconds),
 		"connector":        p.text(&d.Connector, fsm.ValidName, "the name of a connector"),
 		"on_backend_error": p.text(&policy, func(s string) bool { return s == "allow" || s == "deny" }, `"allow" or "deny"`),
 		"required":         p.flag(&d.Required),
@@ -193,8 +193,8 @@ func (p *parser) rateLimit(at string, raw []byte) *RateLimit {
 
 func (p *parser) steps(at string, raw []byte) (all []Step) {
 	items := p.array(at, raw)
-	if len(items) < 1 || len(items) > MaxSteps {
-		p.fail(at, fmt.Sprintf("must have 1 to %d steps", MaxSteps))
+	if len(items) < 1 || len(items) > maxSteps {
+		p.fail(at, fmt.Sprintf("must have 1 to %d steps", maxSteps))
 	}
 	for i, item := range items {
 		all = append(all, p.step(fmt.Sprintf("%s[%d]", at, i), item))

@@ -13,8 +13,8 @@ import (
 	"unicode"
 )
 
-// DefaultKafkaAttempts is the default number of attempts before a record becomes a dead letter.
-const DefaultKafkaAttempts = 5
+// defaultKafkaAttempts is the default number of attempts before a record becomes a dead letter.
+const defaultKafkaAttempts = 5
 
 const (
 	maxBrokers       = 32
@@ -163,7 +163,7 @@ func (p *parser) ingress(at string, raw []byte) (k *KafkaIngress) {
 }
 
 func (p *parser) kafka(at string, raw []byte) *KafkaIngress {
-	k := &KafkaIngress{Topics: make([]string, 1), Attempts: DefaultKafkaAttempts}
+	k := &KafkaIngress{Topics: make([]string, 1), Attempts: defaultKafkaAttempts}
 	var more []string
 	var start string
 	var useRecordKey *bool

@@ -91,7 +91,7 @@ func (s *ReplicatedStore) end(ctx context.Context, cmd *fsm.Command) error {
 	return nil
 }
 
-// ClaimAndAppend implements [AtomicStore], in one log entry.
+// ClaimAndAppend implements [atomicStore], in one log entry.
 func (s *ReplicatedStore) ClaimAndAppend(ctx context.Context, c Claim, t Terms, m Message) (Decision, error) {
 	cmd := command(fsm.OpClaimAndSend, c, t.Window)
 	cmd.Trace, cmd.StoresVersion = traceOf(ctx), c.storesVersion

@@ -108,10 +108,10 @@ func (m *Message) fill(c *fsm.Command) {
 	c.Payload, c.Envelope, c.DelaySeconds = string(m.Body), m.Envelope, m.DelaySeconds
 }
 
-// AtomicStore is a store of deduplication keys that shares its state with the queues. It can reserve a
+// atomicStore is a store of deduplication keys that shares its state with the queues. It can reserve a
 // key, append a message and mark the key as processed in one atomic operation. The error of ClaimAndAppend
 // is a [*StepError], or wraps exactly one of [fsm.ErrNotApplied], [fsm.ErrUnknown] and [fsm.ErrClosed].
-type AtomicStore interface {
+type atomicStore interface {
 	Store
 	ClaimAndAppend(ctx context.Context, c Claim, t Terms, m Message) (Decision, error)
 }

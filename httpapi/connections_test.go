@@ -88,7 +88,7 @@ func TestHTTP2(t *testing.T) {
 	if status, _, _ := request("POST", testQueue+"/send", nil, "Spooler-Oddity", "1"); status != 400 {
 		t.Errorf("unknown header: %d", status)
 	}
-	large := strings.Repeat("x", DefaultMaxPayloadBytes)
+	large := strings.Repeat("x", defaultMaxPayloadBytes)
 	for _, body := range []io.Reader{strings.NewReader(large + "x"), io.MultiReader(strings.NewReader(large + "x"))} {
 		if status, _, _ := request("POST", testQueue+"/send", body); status != 413 {
 			t.Errorf("too large: %d", status)

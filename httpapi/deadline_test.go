@@ -36,7 +36,7 @@ func TestDeadlinesAreShared(t *testing.T) {
 func TestOnlyLargeBodiesGetMoreTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := new(Server)
-		for bytes, want := range map[int64]time.Duration{DefaultMaxPayloadBytes: 11 * time.Second, 8 << 20: 31 * time.Second, maxBatchBytes: 91 * time.Second} {
+		for bytes, want := range map[int64]time.Duration{defaultMaxPayloadBytes: 11 * time.Second, 8 << 20: 31 * time.Second, maxBatchBytes: 91 * time.Second} {
 			at, _ := (&request{op: new(operation), s: s, bytesIn: bytes}).commandContext().Deadline()
 			if got := time.Until(at); got != want || bodyTimeout+got > writeTimeout {
 				t.Errorf("a body of %d bytes gets %v, want %v and time to write the response", bytes, got, want)
@@ -48,7 +48,7 @@ func TestOnlyLargeBodiesGetMoreTime(t *testing.T) {
 func TestOnlyARaisedPayloadLimitGivesAReceiveMoreTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &request{op: new(operation), s: new(Server)}
-		for bytes, want := range map[int64]time.Duration{1: 11 * time.Second, maxDeliveredBytes + DefaultMaxPayloadBytes: 11 * time.Second, 32 << 20: 31 * time.Second} {
+		for bytes, want := range map[int64]time.Duration{1: 11 * time.Second, maxDeliveredBytes + defaultMaxPayloadBytes: 11 * time.Second, 32 << 20: 31 * time.Second} {
 			if at, _ := c.receiveContext(bytes).Deadline(); time.Until(at) != want {
 				t.Errorf("a receive of %d bytes gets %v, want %v", bytes, time.Until(at), want)
 			}

@@ -225,7 +225,7 @@ func TestInterleavedUploads(t *testing.T) {
 		newQueue(t, s, "")
 		unseen := make(map[string]bool)
 		var statuses []<-chan int
-		for i, size := range []int{4095, 4096, 4097, 4096 + pieceBytes, 4097 + pieceBytes, 300_000, DefaultMaxPayloadBytes} {
+		for i, size := range []int{4095, 4096, 4097, 4096 + pieceBytes, 4097 + pieceBytes, 300_000, defaultMaxPayloadBytes} {
 			for _, length := range []int64{int64(size), -1} {
 				payload := strings.Repeat(fmt.Sprint(i, length, ";"), size)[:size]
 				unseen[payload] = true

@@ -26,8 +26,8 @@ import (
 	"github.com/spoolraft/spoolraft/internal/budget"
 )
 
-// DefaultMaxPayloadBytes is the largest payload unless configured otherwise.
-const DefaultMaxPayloadBytes = 1 << 20
+// defaultMaxPayloadBytes is the largest payload unless configured otherwise.
+const defaultMaxPayloadBytes = 1 << 20
 
 // These are the limits of a connection.
 const (
@@ -149,7 +149,7 @@ func New(config Config) (*Server, error) {
 		return nil, fmt.Errorf("the maximum payload size must be from 1 to %d bytes", fsm.MaxPayloadBytes)
 	}
 	if s.maxPayloadBytes == 0 {
-		s.maxPayloadBytes = DefaultMaxPayloadBytes
+		s.maxPayloadBytes = defaultMaxPayloadBytes
 	}
 	if s.logger == nil {
 		s.logger = slog.New(slog.DiscardHandler)

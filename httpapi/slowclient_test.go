@@ -36,7 +36,7 @@ func slowly(move func([]byte) (int, error), p []byte, deadline time.Time) (int, 
 
 func TestTransfersLastWhileTheyMakeProgress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		payload := strings.Repeat("x", DefaultMaxPayloadBytes)
+		payload := strings.Repeat("x", defaultMaxPayloadBytes)
 		s := newTestServer(t, &fakeBroker{result: fsm.Result{Payload: payload}})
 		serve := func(route, body string) *slowClient {
 			r := newRequest("POST", testQueue+route, body, nil)

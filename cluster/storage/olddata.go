@@ -72,8 +72,8 @@ var ErrStillNeeded = errors.New("the node is not a voter with all of its cluster
 // releaseTime is how long a running member may take to record that it has caught up.
 const releaseTime = 10 * time.Second
 
-// CheckReplaced returns nil once the node in dir no longer needs its old data, and otherwise [ErrStillNeeded].
-func CheckReplaced(dir string) error {
+// checkReplaced returns nil once the node in dir no longer needs its old data, and otherwise [ErrStillNeeded].
+func checkReplaced(dir string) error {
 	for end := time.Now().Add(releaseTime); ; time.Sleep(100 * time.Millisecond) {
 		id, err := readIdentity(dir)
 		if err != nil {
@@ -90,9 +90,9 @@ func CheckReplaced(dir string) error {
 }
 
 // Prune deletes the old data in dir, and returns the deleted subdirectories. The node may be running, and
-// must pass [CheckReplaced].
+// must pass [checkReplaced].
 func Prune(dir string) (deleted []string, err error) {
-	if err := CheckReplaced(dir); err != nil {
+	if err := checkReplaced(dir); err != nil {
 		return nil, err
 	}
 	return DeleteOldData(dir)

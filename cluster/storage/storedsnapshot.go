@@ -12,7 +12,7 @@ import (
 )
 
 // StoredSnapshot is an open snapshot that refers to this node's payload files. Another node does not have
-// those files, so it is sent a converted snapshot instead. [StoredSnapshot.Whole] includes all payloads,
+// those files, so it is sent a converted snapshot instead. [StoredSnapshot.whole] includes all payloads,
 // and [StoredSnapshot.Outline] leaves out those in files, which the other node fetches separately.
 type StoredSnapshot struct {
 	io.ReadCloser
@@ -34,8 +34,8 @@ func refers(path string) bool {
 	return snapshot.Refers(f)
 }
 
-// Whole returns the snapshot with all payloads included, and its length.
-func (s *StoredSnapshot) Whole() (r io.ReadCloser, bytes int64, err error) {
+// whole returns the snapshot with all payloads included, and its length.
+func (s *StoredSnapshot) whole() (r io.ReadCloser, bytes int64, err error) {
 	return s.stream(snapshot.InlineBytes, func(w io.Writer, r io.Reader, places snapshot.Places) error {
 		err := snapshot.Inline(w, r, places)
 		if _, unread := errors.AsType[*fsm.UnreadError](err); unread {
@@ -50,7 +50,7 @@ func (s *StoredSnapshot) Whole() (r io.ReadCloser, bytes int64, err error) {
 
 // Outline returns the snapshot without the payloads that are in files, and its length. The receiving node
 // fetches those payloads separately. A snapshot from before log version [fsm.PayloadRepair] has no such
-// form, so Outline then returns the same as [StoredSnapshot.Whole].
+// form, so Outline then returns the same as [StoredSnapshot.whole].
 func (s *StoredSnapshot) Outline() (r io.ReadCloser, bytes int64, err error) {
 	f, err := os.Open(s.path)
 	if err != nil {
@@ -65,7 +65,7 @@ func (s *StoredSnapshot) Outline() (r io.ReadCloser, bytes int64, err error) {
 		// This snapshot is too old to be sent without its payloads. Request a new one, so that a later transfer
 		// can leave them out.
 		s.store.renew()
-		return s.Whole()
+		return s.whole()
 	}
 	return s.stream(snapshot.OutlineBytes, snapshot.Outline)
 }

@@ -285,8 +285,8 @@ func (m *Model) documentsOf(kind fsm.DocumentKind) (all []*document) {
 	return all
 }
 
-// Document serves QueryDocument.
-func (m *Model) Document(q fsm.Query) fsm.QueryResult {
+// queryDocument serves QueryDocument.
+func (m *Model) queryDocument(q fsm.Query) fsm.QueryResult {
 	d := m.documentNamed(q.Document, q.Name)
 	if d == nil {
 		return fsm.QueryResult{Code: fsm.CodeDocumentNotFound, Revision: m.revision}

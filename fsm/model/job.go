@@ -414,8 +414,8 @@ func (m *Model) move(from, q *queue, msg *message, deadLetter bool) {
 	m.arrive(q, moved)
 }
 
-// Jobs serves QueryJobs.
-func (m *Model) Jobs(query fsm.Query) fsm.QueryResult {
+// queryJobs serves QueryJobs.
+func (m *Model) queryJobs(query fsm.Query) fsm.QueryResult {
 	q := m.queueNamed(query.Queue)
 	if q == nil {
 		return fsm.QueryResult{Code: fsm.CodeQueueNotFound}
@@ -433,8 +433,8 @@ func (m *Model) Jobs(query fsm.Query) fsm.QueryResult {
 	return a
 }
 
-// Find serves QueryFind and QueryFindKey.
-func (m *Model) Find(query fsm.Query) fsm.QueryResult {
+// queryFind serves QueryFind and QueryFindKey.
+func (m *Model) queryFind(query fsm.Query) fsm.QueryResult {
 	var a fsm.QueryResult
 	if firstPage := query.Kind == fsm.QueryFindKey && query.After == ""; firstPage && m.rules >= 30 {
 		a.Publishes = m.publishesWith(query.Key)

@@ -15,9 +15,9 @@ func (m *Model) Read(q fsm.Query) fsm.QueryResult {
 	case m.outdated(q.Permit):
 		return fsm.QueryResult{Code: fsm.CodeStalePermit}
 	case q.Kind == fsm.QuerySpools:
-		return m.Spools(q)
+		return m.querySpools(q)
 	case q.Kind == fsm.QueryDocument:
-		return m.Document(q)
+		return m.queryDocument(q)
 	case q.Kind == fsm.QueryDocuments:
 		return m.Documents(q)
 	case q.Kind == fsm.QueryClaim:
@@ -33,15 +33,15 @@ func (m *Model) Read(q fsm.Query) fsm.QueryResult {
 	}
 	switch q.Kind {
 	case fsm.QueryQueue:
-		return m.Queue(q)
+		return m.queryQueue(q)
 	case fsm.QueryQueues:
 		return m.Queues(q)
 	case fsm.QueryStats:
-		return m.Stats(q)
+		return m.queryStats(q)
 	case fsm.QueryMessages:
 		return m.Messages(q)
 	case fsm.QueryReasons:
-		return m.Reasons(q)
+		return m.queryReasons(q)
 	case fsm.QueryTenants:
 		return m.tenants(q)
 	case fsm.QueryTopic:
@@ -49,20 +49,20 @@ func (m *Model) Read(q fsm.Query) fsm.QueryResult {
 	case fsm.QueryTopics:
 		return m.readTopics(q)
 	case fsm.QueryJobs:
-		return m.Jobs(q)
+		return m.queryJobs(q)
 	case fsm.QueryFind, fsm.QueryFindKey:
-		return m.Find(q)
+		return m.queryFind(q)
 	case fsm.QueryFindStable:
 		return m.findStable(q)
 	case fsm.QueryTrail:
 		return m.search(q)
 	default:
-		return m.Inspect(q)
+		return m.queryInspect(q)
 	}
 }
 
-// Queue serves QueryQueue.
-func (m *Model) Queue(query fsm.Query) fsm.QueryResult {
+// queryQueue serves QueryQueue.
+func (m *Model) queryQueue(query fsm.Query) fsm.QueryResult {
 	q := m.queueNamed(query.Queue)
 	if q == nil {
 		return fsm.QueryResult{Code: fsm.CodeQueueNotFound}
@@ -96,8 +96,8 @@ func (m *Model) Queues(query fsm.Query) fsm.QueryResult {
 	return a
 }
 
-// Stats serves QueryStats.
-func (m *Model) Stats(query fsm.Query) fsm.QueryResult {
+// queryStats serves QueryStats.
+func (m *Model) queryStats(query fsm.Query) fsm.QueryResult {
 	a := fsm.QueryResult{QueueCount: uint64(len(m.queues)), Sum: fsm.Stats{SampledAtMs: m.nowMs, StartedAtMs: m.nowMs}}
 	for _, q := range m.queuesByName() {
 		a.Sum = sum(a.Sum, m.stats(q))
@@ -137,8 +137,8 @@ func (m *Model) filtered(q *queue, query fsm.Query) (found []*message) {
 	return found
 }
 
-// Inspect serves QueryInspect.
-func (m *Model) Inspect(query fsm.Query) fsm.QueryResult {
+// queryInspect serves QueryInspect.
+func (m *Model) queryInspect(query fsm.Query) fsm.QueryResult {
 	if query.Token.Sort != fsm.Handle {
 		return fsm.QueryResult{Code: fsm.CodeInvalidToken}
 	}

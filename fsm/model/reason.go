@@ -22,8 +22,8 @@ func (msg *message) why() string {
 	return [...]string{"", "failed without a reason", "nacked without a reason", "lease expired", "retention ended"}[failure]
 }
 
-// Reasons serves QueryReasons.
-func (m *Model) Reasons(query fsm.Query) fsm.QueryResult {
+// queryReasons serves QueryReasons.
+func (m *Model) queryReasons(query fsm.Query) fsm.QueryResult {
 	q := m.queueNamed(query.Queue)
 	if q == nil {
 		return fsm.QueryResult{Code: fsm.CodeQueueNotFound}

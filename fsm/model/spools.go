@@ -110,8 +110,8 @@ func (m *Model) dismissKeys() {
 	}
 }
 
-// Spools serves QuerySpools.
-func (m *Model) Spools(query fsm.Query) fsm.QueryResult {
+// querySpools serves QuerySpools.
+func (m *Model) querySpools(query fsm.Query) fsm.QueryResult {
 	var a fsm.QueryResult
 	for _, s := range m.spools {
 		if s.name > query.After && regexp.MustCompile(query.Match).MatchString(s.name) {

@@ -19,9 +19,9 @@ func ScopeOf(onPayload bool) Scope {
 	return OnAttributes
 }
 
-// TenantName is the name by which the top level of a filter selects the message's tenant, in both scopes.
+// tenantName is the name by which the top level of a filter selects the message's tenant, in both scopes.
 // No attribute or field can stand in for the tenant.
-const TenantName = "$tenant"
+const tenantName = "$tenant"
 
 // Filter is a parsed filter. The nil filter matches every message.
 type Filter struct {
@@ -43,7 +43,7 @@ type member struct {
 }
 
 // selectsTenant reports whether a top-level member examines the message's tenant.
-func (m *member) selectsTenant() bool { return m.name == TenantName && m.nested == nil }
+func (m *member) selectsTenant() bool { return m.name == tenantName && m.nested == nil }
 
 // Empty reports whether the filter is nil or an empty JSON object, and so matches every message.
 func (f *Filter) Empty() bool { return f == nil || len(f.root) == 0 }

@@ -191,7 +191,7 @@ func TestErrorsSayWhatIsWrong(t *testing.T) {
 		`{"$or": [{"a": [1]}, {}]}`:                      "not empty",
 		nested(maxLevels + 1):                            "8 levels",
 		withConditions(maxConditions + 1):                "200 conditions",
-		strings.Repeat(" ", MaxSize) + "{}":              "at most 16384",
+		strings.Repeat(" ", maxSize) + "{}":              "at most 16384",
 	} {
 		if _, err := Parse(policy, OnPayload); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("Parse(%.60s) = %v, want an error with %q", policy, err, want)

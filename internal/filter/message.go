@@ -13,7 +13,7 @@ type Attribute struct {
 
 // Message is what filters examine. It is not safe for concurrent use.
 type Message struct {
-	Tenant string // what the name [TenantName] selects; empty if the message has no tenant
+	Tenant string // what the name [tenantName] selects; empty if the message has no tenant
 
 	attributes []Attribute
 	payload    string

@@ -13,7 +13,7 @@ import (
 
 // The limits of a filter bound the work that it adds to each publish.
 const (
-	MaxSize       = 16 << 10
+	maxSize       = 16 << 10
 	maxConditions = 200
 	maxLevels     = 8
 )
@@ -21,8 +21,8 @@ const (
 // Parse checks a filter and prepares it for matching. Empty text is the same as {}. The error is
 // written for the author of the filter.
 func Parse(policy string, on Scope) (*Filter, error) {
-	if len(policy) > MaxSize {
-		return nil, fmt.Errorf("the filter has %d bytes, but at most %d are allowed", len(policy), MaxSize)
+	if len(policy) > maxSize {
+		return nil, fmt.Errorf("the filter has %d bytes, but at most %d are allowed", len(policy), maxSize)
 	}
 	members, err := decodePolicy(policy)
 	if err != nil {

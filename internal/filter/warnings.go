@@ -39,7 +39,7 @@ func (r *reviewer) object(o, around object, top bool) {
 		m := &o[i]
 		r.name(m, top)
 		for _, written := range m.written {
-			r.condition(m.name, written, top && m.name == TenantName)
+			r.condition(m.name, written, top && m.name == tenantName)
 		}
 		if slices.ContainsFunc(around, func(other member) bool { return m.excludes(&other) || other.excludes(m) }) {
 			r.warn(`No single value of %.80q meets its conditions both inside and outside "$or".`, m.name)
@@ -55,12 +55,12 @@ func (r *reviewer) name(m *member, top bool) {
 	attribute := r.on == OnAttributes
 	switch {
 	case m.alternatives != nil, top && m.selectsTenant():
-	case strings.EqualFold(m.name, TenantName):
-		r.warn("Only %q, in lower case, at the top level and with a list of conditions, selects the message's tenant.", TenantName)
+	case strings.EqualFold(m.name, tenantName):
+		r.warn("Only %q, in lower case, at the top level and with a list of conditions, selects the message's tenant.", tenantName)
 	case attribute && strings.EqualFold(m.name, "tenant"):
-		r.warn("%q matches only an attribute of that name. To select the message's tenant, write %q.", m.name, TenantName)
+		r.warn("%q matches only an attribute of that name. To select the message's tenant, write %q.", m.name, tenantName)
 	case attribute && (m.name == "group" || m.name == "MessageGroupId" || strings.HasPrefix(m.name, "$")):
-		r.warn("%.80q matches only an attribute of that name. The only other property that a filter can select is %q.", m.name, TenantName)
+		r.warn("%.80q matches only an attribute of that name. The only other property that a filter can select is %q.", m.name, tenantName)
 	case attribute && (m.name == "" || utf8.RuneCountInString(m.name) > maxAttributeNameChars):
 		r.warn("No message has the attribute %.80q, because a name has 1 to %d characters.", m.name, maxAttributeNameChars)
 	}

@@ -9,7 +9,7 @@ func (vs Voters) Faster(leader WriteTime) []member.ID {
 	return vs.candidates(urgent, func(candidate, v Voter) bool {
 		offer := WriteTime{Local: max(v.FsyncHigh, v.Work), Network: candidate.RoundTrip}
 		reachesQuorum := candidate.RoundTrip > 0
-		diskWorks := v.Measured() && !v.exceedsLimit()
+		diskWorks := v.measured() && !v.exceedsLimit()
 		fit := !v.Leads && v.able() && v.Well && diskWorks
 		return reachesQuorum && fit && leader.farLongerThan(offer)
 	})

@@ -28,10 +28,10 @@ type Voters []Voter
 
 // These are the values of [Fault.Kind]. They appear as a label of a metric.
 const (
-	WritesStalled = "writes_stalled"
-	DiskSlow      = "disk_slow"
-	LinkDown      = "link_down"
-	LinkSlow      = "link_slow"
+	writesStalled = "writes_stalled"
+	diskSlow      = "disk_slow"
+	linkDown      = "link_down"
+	linkSlow      = "link_slow"
 )
 
 // Fault is a problem of one voter, or of the link from that voter to a peer.
@@ -92,7 +92,7 @@ func stall(leader Voter, lacking Voters) Fault {
 	if len(lacking) == 0 {
 		text += ": check its disk, CPU and network"
 	}
-	return Fault{Kind: WritesStalled, Member: leader.ID, Text: text}
+	return Fault{Kind: writesStalled, Member: leader.ID, Text: text}
 }
 
 func (vs Voters) slowDisks() (faults []Fault) {
@@ -106,7 +106,7 @@ func (vs Voters) slowDisks() (faults []Fault) {
 		default:
 			continue
 		}
-		faults = append(faults, Fault{Kind: DiskSlow, Member: v.ID, Text: fmt.Sprintf(
+		faults = append(faults, Fault{Kind: diskSlow, Member: v.ID, Text: fmt.Sprintf(
 			"the disk of %s takes %v for an fsync, which is %s: check the disk, or replace the node", v.ID.Node(), v.FsyncLow.Round(10*time.Millisecond), than)})
 	}
 	return faults

@@ -61,15 +61,15 @@ func (vs Voters) linkFaults() (faults []Fault) {
 			a, b := from.ID.Node(), to.ID.Node()
 			switch roundTrip, rate := from.excessiveRoundTrip(to), from.slowLink(to).BytesPerSecond; {
 			case from.rejection(to) != "":
-				add(LinkDown, "%s", from.rejection(to))
+				add(linkDown, "%s", from.rejection(to))
 			case !to.Reachable, to.rejection(from) != "":
 			case roundTrip == 0 && from.linkTo(to) != sound:
-				add(LinkDown, "%s cannot connect to %s, or its large packets are lost: check the network between them before you stop any node", a, b)
+				add(linkDown, "%s cannot connect to %s, or its large packets are lost: check the network between them before you stop any node", a, b)
 			case roundTrip > 0 && from.ID < to.ID:
-				add(LinkSlow, "a round trip between %s and %s takes %v, which is more than the supported %v: check the network, or move the nodes closer together",
+				add(linkSlow, "a round trip between %s and %s takes %v, which is more than the supported %v: check the network, or move the nodes closer together",
 					a, b, roundTrip.Round(10*time.Millisecond), maxRoundTrip)
 			case rate > 0:
-				add(LinkSlow, "the link from %s to %s carries %.1f Mbit/s, which is less than the supported 10 Mbit/s: check the network, or send less", a, b, float64(rate)*8/1e6)
+				add(linkSlow, "the link from %s to %s carries %.1f Mbit/s, which is less than the supported 10 Mbit/s: check the network, or send less", a, b, float64(rate)*8/1e6)
 			}
 		}
 	}

@@ -52,15 +52,15 @@ const (
 // the write before an fsync.
 func beyond(limit, measured time.Duration) bool { return measured > limit+limit/4 }
 
-// Measured reports whether the node has measured its disk.
-func (r Report) Measured() bool { return r.FsyncHigh > 0 }
+// measured reports whether the node has measured its disk.
+func (r Report) measured() bool { return r.FsyncHigh > 0 }
 
 func (r Report) exceedsLimit() bool { return beyond(maxFsync, r.FsyncLow) }
 
 // FarSlowerThan compares the best case of one disk with the worst case of another, so that noise does not
 // make either look slower.
 func (r Report) FarSlowerThan(other Report) bool {
-	otherWorks := other.Measured() && !other.exceedsLimit()
+	otherWorks := other.measured() && !other.exceedsLimit()
 	beyondNoise := r.FsyncLow >= noiseFactor(r.FsyncLow)*other.FsyncHigh
 	return r.FsyncLow >= harmlessFsync && otherWorks && beyondNoise
 }

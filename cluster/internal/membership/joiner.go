@@ -19,9 +19,9 @@ import (
 )
 
 const (
-	// BootstrapInterval is how often a node without a cluster checks discovery. The node bootstraps a cluster
+	// bootstrapInterval is how often a node without a cluster checks discovery. The node bootstraps a cluster
 	// of several nodes only after two consecutive checks have found the same initial members.
-	BootstrapInterval = 200 * time.Millisecond
+	bootstrapInterval = 200 * time.Millisecond
 	joinRetryInterval = 400 * time.Millisecond
 	joinTimeout       = 2 * time.Second // how long to wait for one response
 )
@@ -123,7 +123,7 @@ func (j *Joiner) findCluster() error {
 		}
 		initialMembers = v.initialMembers
 		select {
-		case <-time.After(BootstrapInterval):
+		case <-time.After(bootstrapInterval):
 		case <-j.cfg.Life.Tasks().Stopping():
 			return lifecycle.ErrClosing
 		}

@@ -21,8 +21,8 @@ var (
 	ErrRetry = errors.New("the request must be repeated at the current leader")
 	// ErrHandedOver is like ErrRetry, but this node has given up its leadership for the request.
 	ErrHandedOver = errors.New("the request must be repeated at the next leader")
-	// ErrUnknown means that the request may still take effect.
-	ErrUnknown = errors.New("the outcome of the request is unknown")
+	// errUnknown means that the request may still take effect.
+	errUnknown = errors.New("the outcome of the request is unknown")
 )
 
 // Find returns the members that have the given node id, non-voters first.
@@ -110,7 +110,7 @@ func (m *Manager) remove(ctx context.Context, id member.ID, all []member.ID) err
 		return ErrRetry
 	}
 	m.cfg.Log.Warn("the outcome of a member's removal is unknown", "peer", id, "error", err)
-	return ErrUnknown
+	return errUnknown
 }
 
 // Transfer moves leadership from one member to another. If the argument "to" is empty, any up-to-date
@@ -149,5 +149,5 @@ func (m *Manager) handOver(ctx context.Context, eligible mesh.Eligibility) error
 			"%s is the leader, and no other voter is reachable and up to date. Nothing was changed. Bring another voter back first.", self)
 	}
 	m.cfg.Log.Warn("cannot transfer leadership", "error", err)
-	return ErrUnknown
+	return errUnknown
 }

@@ -16,7 +16,7 @@ import (
 // node must wait, Look returns and continues in the background.
 func (j *Joiner) Look(lookTime time.Duration) error {
 	j.cfg.Log.Info("this node has restored or recovered data, and checks that no other cluster is running before it serves")
-	for end := time.Now().Add(lookTime); time.Now().Before(end); time.Sleep(BootstrapInterval) {
+	for end := time.Now().Add(lookTime); time.Now().Before(end); time.Sleep(bootstrapInterval) {
 		if _, err := j.noteOthers(); err != nil {
 			return err
 		}
@@ -35,7 +35,7 @@ func (j *Joiner) Look(lookTime time.Duration) error {
 func (j *Joiner) keepLooking() error {
 	for {
 		select {
-		case <-time.After(BootstrapInterval):
+		case <-time.After(bootstrapInterval):
 		case <-j.cfg.Life.Tasks().Stopping():
 			return lifecycle.ErrClosing
 		}

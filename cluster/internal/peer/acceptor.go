@@ -116,7 +116,7 @@ func (a *Acceptor) handle(raw net.Conn) {
 	case !ok:
 		conn.Close()
 	case p.Kind == KindLink:
-		a.ServeLink(NewSession(p.From, conn))
+		a.ServeLink(newSession(p.From, conn))
 	case !a.AcceptsRaft(p.From, p.Started):
 		conn.Close()
 	default:

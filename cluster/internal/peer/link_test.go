@@ -20,7 +20,7 @@ func TestASlowTransferIsNotSilence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const timeout = 2500 * time.Millisecond
 		near, far := net.Pipe()
-		l, s := NewLink("b/1", trickle{near}), NewSession("a/1", trickle{far})
+		l, s := NewLink("b/1", trickle{near}), newSession("a/1", trickle{far})
 		go s.Serve(func(f Frame) error {
 			s.Respond(f.ID, f.Type+1, f.Payload)
 			return nil

@@ -16,8 +16,8 @@ type Session struct {
 	w    *frameWriter
 }
 
-// NewSession wraps a link connection that the acceptor has admitted.
-func NewSession(peer member.ID, conn net.Conn) *Session {
+// newSession wraps a link connection that the acceptor has admitted.
+func newSession(peer member.ID, conn net.Conn) *Session {
 	return &Session{Peer: peer, conn: conn, w: newFrameWriter(conn)}
 }
 

@@ -23,7 +23,7 @@ var (
 	errNotAdmitted error = fsm.NotAppliedError("too many commands are waiting ahead of this request")
 	ErrClocks      error = fsm.NotAppliedError("the clocks of its nodes disagree")
 	ErrCritical    error = fsm.NotAppliedError("a node has almost no memory left. Plain receives and settlements still work, and free memory")
-	ErrUnexplained error = fsm.NotAppliedError("the leader rejected the request without saying why")
+	errUnexplained error = fsm.NotAppliedError("the leader rejected the request without saying why")
 )
 
 // VersionUndecided reports that a command needs a log version that the cluster has not upgraded to,
@@ -109,7 +109,7 @@ func (c outcomeCode) err() error {
 	case outcomeNotLeader:
 		return fsm.ErrNoLeader
 	case outcomeRefused:
-		return ErrUnexplained
+		return errUnexplained
 	}
 	if i := int(c) - int(outcomeFirstCause); i >= 0 && i < len(refusalCauses) {
 		return refusalCauses[i]

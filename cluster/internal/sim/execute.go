@@ -56,7 +56,7 @@ func Execute(ctx context.Context, s Schedule) (r Report, err error) {
 		cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(s.String()), &stdout, &stderr
 		return cmd, cmd.Start()
 	}
-	cmd, err := start(s.NeedsMounts())
+	cmd, err := start(s.needsMounts())
 	if errors.Is(err, os.ErrPermission) {
 		cmd, err = start(false)
 	}

@@ -60,7 +60,7 @@ func TestSchedules(t *testing.T) {
 				t.Fatal(err)
 			}
 			s := mustParse(t, string(text))
-			if s.NeedsMounts() {
+			if s.needsMounts() {
 				testtool.Need(t, testtool.Mount)
 			}
 			mustPass(t, s)

@@ -15,9 +15,9 @@ const (
 	diskScale      = 256
 )
 
-// NeedsMounts reports whether the schedule has steps that do nothing unless the simulator can mount
+// needsMounts reports whether the schedule has steps that do nothing unless the simulator can mount
 // file systems, which takes root on Linux.
-func (s Schedule) NeedsMounts() bool {
+func (s Schedule) needsMounts() bool {
 	return slices.ContainsFunc(s.Steps, func(s Step) bool { return s.Verb == "small-disk" })
 }
 

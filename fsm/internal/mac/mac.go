@@ -9,11 +9,11 @@ import (
 	"sync"
 )
 
-// KeyBytes is the length of a key.
-const KeyBytes = 32
+// keyBytes is the length of a key.
+const keyBytes = 32
 
 type hasher struct {
-	key    [KeyBytes]byte
+	key    [keyBytes]byte
 	hash   hash.Hash
 	buffer [sha256.BlockSize]byte // holds the text and then its sum, so that the caller's copies can stay on its stack
 }
@@ -21,7 +21,7 @@ type hasher struct {
 var hashers = sync.Pool{New: func() any { return new(hasher) }}
 
 // Sum returns the HMAC-SHA256 of text.
-func Sum(key [KeyBytes]byte, text []byte) [sha256.Size]byte {
+func Sum(key [keyBytes]byte, text []byte) [sha256.Size]byte {
 	h := hashers.Get().(*hasher)
 	defer hashers.Put(h)
 	if h.hash == nil || h.key != key {

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Gap stands for a variable in a pattern.
-const Gap = "…"
+// gap stands for a variable in a pattern.
+const gap = "…"
 
 const (
 	// A reason of cutBytes or more may have been cut. Reasons with one cause are then cut at different points, because their
@@ -15,12 +15,12 @@ const (
 	stemBytes = 144
 )
 
-// Matches reports whether the pattern is the whole reason, with a [Gap] in place of any of its variables.
+// Matches reports whether the pattern is the whole reason, with a [gap] in place of any of its variables.
 func Matches(pattern, reason string) bool {
 	for part, isVariable := range parts(reason) {
 		switch {
-		case isVariable && strings.HasPrefix(pattern, Gap):
-			pattern = pattern[len(Gap):]
+		case isVariable && strings.HasPrefix(pattern, gap):
+			pattern = pattern[len(gap):]
 		case strings.HasPrefix(pattern, part):
 			pattern = pattern[len(part):]
 		default:
@@ -53,7 +53,7 @@ func parts(reason string) iter.Seq2[string, bool] {
 			}
 			at += len(part)
 			if isVariable {
-				part = Gap
+				part = gap
 			}
 			shapeBytes += len(part)
 		}
@@ -63,8 +63,8 @@ func parts(reason string) iter.Seq2[string, bool] {
 
 func partAt(text string, at int) (part string, isVariable bool) {
 	rest := text[at:]
-	if strings.HasPrefix(rest, Gap) {
-		return Gap, true
+	if strings.HasPrefix(rest, gap) {
+		return gap, true
 	}
 	isApostrophe := rest[0] == '\'' && at > 0 && inWord(text[at-1])
 	if rest[0] == '"' || rest[0] == '\'' && !isApostrophe {
@@ -73,7 +73,7 @@ func partAt(text string, at int) (part string, isVariable bool) {
 		}
 	}
 	n := 0
-	for n < len(rest) && inWord(rest[n]) && !strings.HasPrefix(rest[n:], Gap) {
+	for n < len(rest) && inWord(rest[n]) && !strings.HasPrefix(rest[n:], gap) {
 		isVariable = isVariable || isDigit(rest[n]) || rest[n] == '@'
 		n++
 	}
@@ -89,7 +89,7 @@ func splitPlace(reason string) (text, place string) {
 	}
 	inside, isClosed := strings.CutSuffix(reason[at+len(opening):], ")")
 	file := strings.TrimRight(inside, "0123456789")
-	if !isClosed || file == inside || !strings.HasSuffix(file, ":") || strings.ContainsAny(file, " ()"+Gap) {
+	if !isClosed || file == inside || !strings.HasSuffix(file, ":") || strings.ContainsAny(file, " ()"+gap) {
 		return reason, ""
 	}
 	return reason[:at], reason[at:]

@@ -63,7 +63,7 @@ func split(reason string) (shape string, values []string) {
 	for part, isVariable := range parts(reason) {
 		if isVariable {
 			values = append(values, part)
-			part = Gap
+			part = gap
 		}
 		b.WriteString(part)
 	}
@@ -74,10 +74,10 @@ func split(reason string) (shape string, values []string) {
 func patternOf(shape string, values []string, variables []variable) string {
 	var b strings.Builder
 	for i, value := range values {
-		constant, rest, _ := strings.Cut(shape, Gap)
+		constant, rest, _ := strings.Cut(shape, gap)
 		shape = rest
 		if variables[i].holdsData() {
-			value = Gap
+			value = gap
 		}
 		b.WriteString(constant + value)
 	}
@@ -101,7 +101,7 @@ type variable struct {
 
 func (v *variable) add(value string, messages uint64) {
 	v.messages += messages
-	v.hasGap = v.hasGap || value == Gap
+	v.hasGap = v.hasGap || value == gap
 	if len(v.values) <= maxCodes && !slices.Contains(v.values, value) {
 		v.values = append(v.values, value)
 		v.hasOther = v.hasOther || !codeForm.MatchString(value)

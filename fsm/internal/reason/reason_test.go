@@ -75,7 +75,7 @@ func TestRankKeepsCodesApartAndJoinsData(t *testing.T) {
 }
 
 func TestEachReasonMatchesExactlyOneRankedPattern(t *testing.T) {
-	words := []string{"card", "declined", "Timeout", "ReadTimeout", "E1", "E12", "503", "7", "a@b", `"x y"`, `"`, ":", Gap, "é", "(at a.py:1)", strings.Repeat("long ", 52)}
+	words := []string{"card", "declined", "Timeout", "ReadTimeout", "E1", "E12", "503", "7", "a@b", `"x y"`, `"`, ":", gap, "é", "(at a.py:1)", strings.Repeat("long ", 52)}
 	for seed := range uint64(200) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		reasons := map[string]uint64{}

@@ -158,10 +158,10 @@ func (c *Call) Subject() (spool, queue string) {
 	return cmp.Or(spool, fsm.DefaultSpool), cmp.Or(source, nativeName(name))
 }
 
-// MessageID formats an id as a UUID.
-func MessageID(id fsm.StableID) string { return format.StableUUID(id).String() }
+// messageID formats an id as a UUID.
+func messageID(id fsm.StableID) string { return format.StableUUID(id).String() }
 
-// ParseMessageID reverses [MessageID].
+// ParseMessageID reverses [messageID].
 func ParseMessageID(text string) (fsm.StableID, bool) {
 	if !validUUID(text) {
 		return fsm.StableID{}, false
@@ -169,7 +169,7 @@ func ParseMessageID(text string) (fsm.StableID, bool) {
 	raw, _ := hex.DecodeString(strings.ReplaceAll(text, "-", "")) // validUUID has checked the digits.
 	high, low := binary.BigEndian.Uint64(raw), binary.BigEndian.Uint64(raw[8:])
 	id := fsm.StableID{Queue: high>>16<<12 | high&0xFFF, Message: low & (1<<62 - 1)}
-	return id, id != fsm.StableID{} && strings.EqualFold(MessageID(id), text)
+	return id, id != fsm.StableID{} && strings.EqualFold(messageID(id), text)
 }
 
 func validUUID(s string) bool {

@@ -86,7 +86,7 @@ func (c *Call) notificationOf(d *fsm.Delivery, data *protocolData) string {
 		arn = c.topicARN(p.Topic)
 	}
 	n := notification{
-		Type: "Notification", MessageID: MessageID(p.StableID), TopicArn: arn, Subject: data.subject, Message: d.Payload,
+		Type: "Notification", MessageID: messageID(p.StableID), TopicArn: arn, Subject: data.subject, Message: d.Payload,
 		Timestamp:         time.UnixMilli(p.AtMs).UTC().Format("2006-01-02T15:04:05.000Z"),
 		UnsubscribeURL:    unsubscribeURL + subscriptionARN(arn, fsm.MessageID{Queue: p.ID.Queue, Message: p.Subscription}),
 		MessageAttributes: map[string]notifiedAttribute{},

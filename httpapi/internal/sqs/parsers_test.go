@@ -45,8 +45,8 @@ func TestMessageIDs(t *testing.T) {
 		{Queue: 1, Message: 2}:                         "00000000-0000-8001-8000-000000000002",
 		{Queue: 0x123456789abcdef, Message: 1<<62 - 1}: "12345678-9abc-8def-bfff-ffffffffffff",
 	} {
-		if back, ok := ParseMessageID(want); MessageID(id) != want || !ok || back != id {
-			t.Errorf("%v is %s, and %s is %v", id, MessageID(id), want, back)
+		if back, ok := ParseMessageID(want); messageID(id) != want || !ok || back != id {
+			t.Errorf("%v is %s, and %s is %v", id, messageID(id), want, back)
 		}
 		if id, ok := ParseMessageID(strings.Replace(want, "-8", "-4", 1)); ok {
 			t.Errorf("a UUID of another version is %v", id)

@@ -46,7 +46,7 @@ func publishBatch(c *Call) *wire.Error {
 }
 
 func (c *Call) writePublished(it *item) {
-	c.Response.Text("MessageId", MessageID(it.stableID))
+	c.Response.Text("MessageId", messageID(it.stableID))
 	if c.fifo() {
 		c.Response.Text("SequenceNumber", sequenceNumber(it.id))
 	}

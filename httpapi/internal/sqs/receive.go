@@ -79,7 +79,7 @@ func (c *Call) WriteMessages(deliveries []fsm.Delivery, reserve func(bytes int) 
 
 func (c *Call) writeMessage(d *fsm.Delivery) {
 	w, data := &c.Response, parseProtocolData(d.Envelope.ProtocolData())
-	id, body := MessageID(d.StableID), d.Payload
+	id, body := messageID(d.StableID), d.Payload
 	notifies := isNotification(d)
 	if notifies {
 		body = c.notificationOf(d, &data)

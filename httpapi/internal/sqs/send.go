@@ -54,7 +54,7 @@ func sendMessageBatch(c *Call) *wire.Error {
 // this request, because the SDK compares them with what it has just sent.
 func (c *Call) writeSent(it *item) {
 	w := &c.Response
-	w.Text("MessageId", MessageID(it.stableID))
+	w.Text("MessageId", messageID(it.stableID))
 	w.Text("MD5OfMessageBody", md5Of([]byte(it.MessageBody)))
 	w.OptionalText("MD5OfMessageAttributes", md5OfAttributes(it.MessageAttributes))
 	w.OptionalText("MD5OfMessageSystemAttributes", md5OfAttributes(it.MessageSystemAttributes))

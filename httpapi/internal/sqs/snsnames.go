@@ -33,7 +33,7 @@ func (c *Call) topicARN(native string) string {
 // number and the subscription's number. These numbers are never reused, so the ARN of a removed
 // subscription never refers to a later subscription.
 func subscriptionARN(topicARN string, numbers fsm.MessageID) string {
-	return topicARN + ":" + MessageID(fsm.StableID(numbers))
+	return topicARN + ":" + messageID(fsm.StableID(numbers))
 }
 
 // parseTopicARN returns the account and the native name in a topic's ARN. The name is "" if the

@@ -17,8 +17,8 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// Spool is the spool that the harness works in.
-const Spool = "default"
+// spool is the spool that the harness works in.
+const spool = "default"
 
 // maxResponseBytes limits how much of a response body is read.
 const maxResponseBytes = 8 << 20
@@ -72,9 +72,9 @@ func Classify(status int) history.Outcome {
 	}
 }
 
-// ClassifyError returns the outcome of a request that got no complete response. Only a failure
+// classifyError returns the outcome of a request that got no complete response. Only a failure
 // to connect proves that the request was not sent.
-func ClassifyError(err error) history.Outcome {
+func classifyError(err error) history.Outcome {
 	var op *net.OpError
 	if errors.As(err, &op) && op.Op == "dial" {
 		return history.Refused
@@ -109,7 +109,7 @@ func (c *Client) call(ctx context.Context, at Target, o *history.Op, r request, 
 
 // do is like [Client.call], but does not record the operation.
 func (c *Client) do(ctx context.Context, at Target, o *history.Op, r request, parse func(response) error) {
-	u := at.URL + "/v1/spools/" + Spool + r.path
+	u := at.URL + "/v1/spools/" + spool + r.path
 	if r.outsideSpool {
 		u = at.URL + "/v1" + r.path
 	}
@@ -136,7 +136,7 @@ func (c *Client) exchange(ctx context.Context, u string, o *history.Op, r reques
 	}
 	resp, err := c.HTTP.Do(req)
 	if err != nil {
-		o.Outcome, o.Error = ClassifyError(err), errorText(err)
+		o.Outcome, o.Error = classifyError(err), errorText(err)
 		return
 	}
 	defer resp.Body.Close()

@@ -37,7 +37,7 @@ func (c *Client) sqs(ctx context.Context, at Attempt, action string, body member
 		"Amz-Sdk-Invocation-Id": at.Invocation, "Amz-Sdk-Request": fmt.Sprintf("attempt=%d; max=16", at.Number),
 	}}
 	if action != "CreateQueue" {
-		body["QueueUrl"] = at.SQS + "/" + Spool + "/" + sqsName(list[0].Queue)
+		body["QueueUrl"] = at.SQS + "/" + spool + "/" + sqsName(list[0].Queue)
 	}
 	r.body, _ = json.Marshal(body) // Encoding strings and numbers cannot fail.
 	whole := &history.Op{WaitSeconds: list[0].WaitSeconds}

@@ -69,15 +69,15 @@ func (d *Disk) LeaveFree(bytes int64) {
 	d.free = bytes
 }
 
-// Syncs returns the number of successful fsyncs.
-func (d *Disk) Syncs() int64 {
+// syncCount returns the number of successful fsyncs.
+func (d *Disk) syncCount() int64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.syncs
 }
 
-// Unsaved returns the number of pages and directory changes that are not yet durable.
-func (d *Disk) Unsaved() (pages, names int) {
+// unsaved returns the number of pages and directory changes that are not yet durable.
+func (d *Disk) unsaved() (pages, names int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	_ = d.root.walk("", func(_ string, n *inode) error {

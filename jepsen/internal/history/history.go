@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// Format is the version of the file format.
-const Format = 1
+// format is the version of the file format.
+const format = 1
 
 // Header holds the parameters of a run, which are enough to repeat it.
 type Header struct {
@@ -131,7 +131,7 @@ func Create(path string, h Header) (*Recorder, error) {
 		return nil, fmt.Errorf("create history: %w", err)
 	}
 	r := &Recorder{started: time.Now(), out: bufio.NewWriterSize(f, 1<<16), file: f}
-	h.Format = Format
+	h.Format = format
 	h.StartedAt = r.started.UTC()
 	r.write(line{Header: &h})
 	return r, nil
@@ -195,15 +195,15 @@ func Load(path string) (*History, error) {
 		return nil, fmt.Errorf("open history: %w", err)
 	}
 	defer f.Close()
-	h, err := Read(f)
+	h, err := read(f)
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", path, err)
 	}
 	return h, nil
 }
 
-// Read is like Load, but reads from an io.Reader.
-func Read(in io.Reader) (*History, error) {
+// read is like Load, but reads from an io.Reader.
+func read(in io.Reader) (*History, error) {
 	h := &History{}
 	r := bufio.NewReaderSize(in, 1<<16)
 	for n := 1; ; n++ {
@@ -223,8 +223,8 @@ func Read(in io.Reader) (*History, error) {
 		}
 		h.add(l)
 	}
-	if h.Header.Format != Format {
-		return nil, fmt.Errorf("format is %d, this harness reads %d", h.Header.Format, Format)
+	if h.Header.Format != format {
+		return nil, fmt.Errorf("format is %d, this harness reads %d", h.Header.Format, format)
 	}
 	slices.SortFunc(h.Ops, func(a, b *Op) int { return int(a.ID - b.ID) })
 	slices.SortFunc(h.Faults, func(a, b Fault) int { return int(a.Start - b.Start) })

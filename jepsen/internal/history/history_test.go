@@ -31,7 +31,7 @@ func TestWrittenHistoryReadsBack(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if h.Header.Seed != 7 || h.Header.Format != Format || h.Header.StartedAt.IsZero() {
+	if h.Header.Seed != 7 || h.Header.Format != format || h.Header.StartedAt.IsZero() {
 		t.Errorf("header is %+v", h.Header)
 	}
 	if len(h.Ops) != 2 || h.Ops[0].ID != 1 || h.Ops[1].ID != 2 || len(h.Faults) != 1 || len(h.Phases) != 1 {
@@ -70,7 +70,7 @@ func TestReadRefusesDamage(t *testing.T) {
 		"foreign version": {`{"header":{"format":99}}` + "\n", false, 0},
 		"empty":           {"", false, 0},
 	} {
-		h, err := Read(strings.NewReader(c.text))
+		h, err := read(strings.NewReader(c.text))
 		if (err == nil) != c.ok {
 			t.Errorf("%s: error is %v", name, err)
 			continue

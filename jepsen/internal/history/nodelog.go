@@ -68,8 +68,8 @@ func PayloadDigest(payload string) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// ReadNodeLog reads what `spoolraft debug log --replay --json` prints.
-func ReadNodeLog(node string, in io.Reader) (*NodeLog, error) {
+// readNodeLog reads what `spoolraft debug log --replay --json` prints.
+func readNodeLog(node string, in io.Reader) (*NodeLog, error) {
 	l := &NodeLog{Node: node}
 	r := bufio.NewReaderSize(in, 1<<16)
 	for n := 1; ; n++ {
@@ -142,7 +142,7 @@ func LoadNodeLogs(nodesDir string) ([]*NodeLog, error) {
 		if err != nil {
 			return nil, err
 		}
-		l, err := ReadNodeLog(filepath.Base(filepath.Dir(path)), f)
+		l, err := readNodeLog(filepath.Base(filepath.Dir(path)), f)
 		f.Close()
 		if err != nil {
 			return nil, fmt.Errorf("read %s: %w", path, err)

@@ -14,7 +14,7 @@ const printedLog = `{"index":1,"term":1,"kind":"configuration","members":["n1/00
 `
 
 func TestReadNodeLog(t *testing.T) {
-	l, err := ReadNodeLog("n1", strings.NewReader(printedLog))
+	l, err := readNodeLog("n1", strings.NewReader(printedLog))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,7 +28,7 @@ func TestReadNodeLog(t *testing.T) {
 	for name, text := range map[string]string{
 		"cut off": strings.Split(printedLog, "\n")[0] + "\n", "no JSON": "INDEX TERM\n", "empty": "",
 	} {
-		if _, err := ReadNodeLog("n1", strings.NewReader(text)); err == nil {
+		if _, err := readNodeLog("n1", strings.NewReader(text)); err == nil {
 			t.Errorf("%s: no error", name)
 		}
 	}
@@ -38,7 +38,7 @@ func TestReadNodeLog(t *testing.T) {
 // appended it.
 func TestContentIgnoresNodeLocalFields(t *testing.T) {
 	content := func(old, with string) string {
-		l, err := ReadNodeLog("n1", strings.NewReader(strings.Replace(printedLog, old, with, 1)))
+		l, err := readNodeLog("n1", strings.NewReader(strings.Replace(printedLog, old, with, 1)))
 		if err != nil {
 			t.Fatal(err)
 		}

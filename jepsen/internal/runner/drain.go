@@ -22,8 +22,8 @@ const (
 func (r *run) readAll() {
 	ctx := context.Background()
 	for _, q := range r.Workload.Queues() {
-		r.api.Stats(ctx, r.targets[0], Runner, q.Name, false)
-		r.api.Messages(ctx, r.targets[len(r.targets)-1], Runner, q.Name, "", false, false)
+		r.api.Stats(ctx, r.targets[0], runnerProcess, q.Name, false)
+		r.api.Messages(ctx, r.targets[len(r.targets)-1], runnerProcess, q.Name, "", false, false)
 		for range readTries {
 			if r.readReplicas(ctx, q.Name) {
 				break
@@ -39,7 +39,7 @@ func (r *run) readReplicas(ctx context.Context, queue string) bool {
 	var first *history.Op
 	same := true
 	for _, t := range r.targets {
-		o := r.api.Stats(ctx, t, Runner, queue, true)
+		o := r.api.Stats(ctx, t, runnerProcess, queue, true)
 		if o.Outcome != history.OK {
 			// Status 400 means that the server does not support reads of a node's local state, so a retry is pointless.
 			return o.Status == 400
@@ -78,7 +78,7 @@ func (r *run) drain(ctx context.Context, queue string) bool {
 		}
 		busy.Wait()
 		r.recoverFailed(ctx, queue)
-		o := r.api.Stats(ctx, r.targets[0], Runner, queue, false)
+		o := r.api.Stats(ctx, r.targets[0], runnerProcess, queue, false)
 		if o.Outcome == history.OK && (o.Stats == nil || o.Stats.Total == 0) {
 			return true
 		}
@@ -90,7 +90,7 @@ func (r *run) drain(ctx context.Context, queue string) bool {
 func (r *run) drainer(ctx context.Context, number int, queue string) {
 	for i := 0; ctx.Err() == nil; i++ {
 		target := r.targets[(number+i)%len(r.targets)]
-		got := r.api.Recv(context.Background(), target, Runner, queue, 1)
+		got := r.api.Recv(context.Background(), target, runnerProcess, queue, 1)
 		if got.Outcome == history.Unknown {
 			continue
 		}
@@ -107,7 +107,7 @@ func (r *run) drainer(ctx context.Context, number int, queue string) {
 
 func (r *run) ackUntilKnown(ctx context.Context, first int, lease client.Token) {
 	for i := first; ctx.Err() == nil; i++ {
-		o := r.api.Settle(context.Background(), r.targets[i%len(r.targets)], Runner, client.SettleRequest{Kind: history.Ack, Token: lease})
+		o := r.api.Settle(context.Background(), r.targets[i%len(r.targets)], runnerProcess, client.SettleRequest{Kind: history.Ack, Token: lease})
 		if o.Outcome == history.OK || o.Outcome == history.Refused && o.Status != 0 && o.Status != 503 {
 			return
 		}
@@ -116,9 +116,9 @@ func (r *run) ackUntilKnown(ctx context.Context, first int, lease client.Token) 
 
 // recoverFailed makes failed messages visible again.
 func (r *run) recoverFailed(ctx context.Context, queue string) {
-	for _, page := range r.api.Messages(ctx, r.targets[0], Runner, queue, "failed", true, false) {
+	for _, page := range r.api.Messages(ctx, r.targets[0], runnerProcess, queue, "failed", true, false) {
 		for _, it := range page.Items {
-			r.api.Settle(ctx, r.targets[0], Runner, client.SettleRequest{
+			r.api.Settle(ctx, r.targets[0], runnerProcess, client.SettleRequest{
 				Kind:  history.Recover,
 				Token: client.Token{Secret: it.Handle, Handle: true, IssuedBy: page.ID, MessageID: it.ID, Queue: queue},
 			})

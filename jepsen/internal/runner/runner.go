@@ -23,8 +23,8 @@ const (
 	NodesDir    = "nodes"
 )
 
-// Runner is the client number of the requests that the runner itself sends.
-const Runner = -1
+// runnerProcess is the client number of the requests that the runner itself sends.
+const runnerProcess = -1
 
 // Config describes a run.
 type Config struct {
@@ -136,7 +136,7 @@ func (r *run) within(ctx context.Context, step func(context.Context) bool) bool 
 
 // session returns a session for the runner's own requests.
 func (r *run) session(unit int64) *workload.Session {
-	return workload.NewSession(r.api, r.targets, r.Header.Seed, Runner, unit)
+	return workload.NewSession(r.api, r.targets, r.Header.Seed, runnerProcess, unit)
 }
 
 // setUp waits until the cluster is ready, and creates the queues.

@@ -74,7 +74,7 @@ func (w *backlog) Unit(ctx context.Context, s *Session) {
 	}
 	// Consume until the backlog is below its target size by a random margin of up to a tenth. While the disks
 	// are full, no send can refill the backlog, so without the margin the consumers would stop almost at once.
-	o := s.API.Stats(requestContext(), s.Anywhere(), s.Client, keptQueue, false)
+	o := s.API.Stats(requestContext(), s.anywhere(), s.Client, keptQueue, false)
 	switch {
 	case o.Stats == nil:
 		backOff(ctx, o)
@@ -98,13 +98,13 @@ func (w *backlog) deleteBallast(ctx context.Context, session *Session) {
 	}
 	defer w.deleting.Store(false)
 	s := newResolver(session)
-	if old := s.API.GetQueue(requestContext(), s.Anywhere(), s.Client, ballastQueue); old.Outcome == history.OK {
+	if old := s.API.GetQueue(requestContext(), s.anywhere(), s.Client, ballastQueue); old.Outcome == history.OK {
 		s.resolve(func(at client.Target) *history.Op {
 			return s.API.DeleteQueue(requestContext(), at, s.Client, ballastQueue, "force", old.QueueUID)
 		})
 	}
 	for {
-		o := s.API.CreateQueue(requestContext(), s.Anywhere(), s.Client, ballastQueue, w.Queues()[1].Settings)
+		o := s.API.CreateQueue(requestContext(), s.anywhere(), s.Client, ballastQueue, w.Queues()[1].Settings)
 		if o.Outcome == history.OK || o.ErrorKind == "queue_exists" || !backOff(ctx, o) {
 			return
 		}

@@ -70,7 +70,7 @@ func (w *bulk) send(ctx context.Context, s *Session, queue string) {
 		}
 		open = append(open, k)
 	}
-	for target := s.Anywhere(); len(open) > 0; target = s.Elsewhere(target.Node) {
+	for target := s.anywhere(); len(open) > 0; target = s.elsewhere(target.Node) {
 		var list []client.SendRequest
 		for _, k := range open {
 			list = append(list, k.request())
@@ -97,7 +97,7 @@ func (w *bulk) send(ctx context.Context, s *Session, queue string) {
 
 // work receives a batch of messages and settles them in one request, mostly with acks.
 func (w *bulk) work(ctx context.Context, s *Session, queue string) {
-	got, last := s.API.RecvBatch(requestContext(), s.Anywhere(), s.Client, queue, 1+s.Dice.IntN(bulkItems), s.Dice.IntN(bulkWait+1))
+	got, last := s.API.RecvBatch(requestContext(), s.anywhere(), s.Client, queue, 1+s.Dice.IntN(bulkItems), s.Dice.IntN(bulkWait+1))
 	if last.Outcome != history.OK {
 		backOff(ctx, last)
 	}
@@ -114,7 +114,7 @@ func (w *bulk) work(ctx context.Context, s *Session, queue string) {
 		}
 		open = append(open, r)
 	}
-	target := s.Anywhere()
+	target := s.anywhere()
 	for try := 0; try < settleTries && len(open) > 0; try++ {
 		var left []client.SettleRequest
 		for i, o := range s.API.SettleBatch(requestContext(), target, s.Client, open) {
@@ -125,7 +125,7 @@ func (w *bulk) work(ctx context.Context, s *Session, queue string) {
 		if open = left; len(open) > 0 && !backOff(ctx, last) {
 			return
 		}
-		target = s.Elsewhere(target.Node)
+		target = s.elsewhere(target.Node)
 	}
 }
 
@@ -138,14 +138,14 @@ func (w *bulk) limit(s *Session, intervalMicros int) {
 	// Read the queue's settings before the update, so that the checkers can compare the deduplication window
 	// in the two responses. They need to know that the window did not change, because a change makes a queue
 	// forget its deduplication keys.
-	s.API.GetQueue(requestContext(), s.Anywhere(), s.Client, w.queue)
-	s.API.UpdateQueue(requestContext(), s.Anywhere(), s.Client, w.queue, history.Settings{RecvRateLimit: l})
+	s.API.GetQueue(requestContext(), s.anywhere(), s.Client, w.queue)
+	s.API.UpdateQueue(requestContext(), s.anywhere(), s.Client, w.queue, history.Settings{RecvRateLimit: l})
 }
 
 // drain requests that the queue w.brief reject sends and be deleted once it is empty. It then recreates
 // the queue.
 func (w *bulk) drain(ctx context.Context, s *Session) {
-	s.API.DeleteQueue(requestContext(), s.Anywhere(), s.Client, w.brief, "drain", "")
+	s.API.DeleteQueue(requestContext(), s.anywhere(), s.Client, w.brief, "drain", "")
 	w.recreate(ctx, s)
 }
 
@@ -153,14 +153,14 @@ func (w *bulk) drain(ctx context.Context, s *Session) {
 // queue is gone, recreate creates it again.
 func (w *bulk) recreate(ctx context.Context, s *Session) {
 	for ctx.Err() == nil {
-		o := s.API.GetQueue(requestContext(), s.Anywhere(), s.Client, w.brief)
+		o := s.API.GetQueue(requestContext(), s.anywhere(), s.Client, w.brief)
 		switch {
 		case o.Outcome == history.OK && o.State != "draining":
 			return
 		case o.Outcome == history.OK:
 			w.work(ctx, s, w.brief)
 		case o.Status == http.StatusNotFound:
-			s.API.CreateQueue(requestContext(), s.Anywhere(), s.Client, w.brief, w.Queues()[1].Settings)
+			s.API.CreateQueue(requestContext(), s.anywhere(), s.Client, w.brief, w.Queues()[1].Settings)
 		case !backOff(ctx, o):
 			return
 		}

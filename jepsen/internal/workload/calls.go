@@ -30,7 +30,7 @@ func (w *calls) Unit(ctx context.Context, s *Session) {
 
 // call makes a new call, whose attempts sometimes race each other.
 func (w *calls) call(ctx context.Context, s *Session) {
-	ticket := s.API.Ticket(requestContext(), s.Anywhere())
+	ticket := s.API.Ticket(requestContext(), s.anywhere())
 	if ticket == "" {
 		wait(ctx, backoff)
 		return

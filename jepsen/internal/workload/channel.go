@@ -54,7 +54,7 @@ func (w *channel) configure(ctx context.Context, s *Session) bool {
 	config := fmt.Sprintf(`{"deduplication": {"header": %q, "window_secs": 86400, "on_backend_error": "deny"}, "steps": [{"http": {"url": %q}}], "timeout_ms": %d}`,
 		client.KeyHeader, steps.url, channelTimeout.Milliseconds())
 	for {
-		o := s.API.PutChannel(requestContext(), s.Anywhere(), s.Client, channelName, config)
+		o := s.API.PutChannel(requestContext(), s.anywhere(), s.Client, channelName, config)
 		if o.Outcome == history.OK {
 			w.steps = steps
 			return true
@@ -87,7 +87,7 @@ func (w *channel) Unit(ctx context.Context, s *Session) {
 // an earlier attempt succeeded. It returns false if ctx ends first.
 func (d *delivery) confirm(ctx context.Context, s *Session) bool {
 	for ctx.Err() == nil {
-		target := s.Elsewhere(d.last)
+		target := s.elsewhere(d.last)
 		d.last = target.Node
 		d.attempts++
 		o := s.API.Deliver(requestContext(), target, s.Client, channelName, d.key, fmt.Sprintf("%s#%d", d.key, d.attempts))

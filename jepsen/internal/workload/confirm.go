@@ -78,9 +78,9 @@ func shouldRetry(o *history.Op) bool {
 // returns false if ctx ends first.
 func (k *keyed) confirm(ctx context.Context, s *Session) bool {
 	for ctx.Err() == nil {
-		target := s.Elsewhere(k.last)
+		target := s.elsewhere(k.last)
 		if k.last == "" {
-			target = s.Anywhere()
+			target = s.anywhere()
 		}
 		k.last = target.Node
 		o := s.API.Send(requestContext(), target, s.Client, k.request())

@@ -63,9 +63,9 @@ func (w *retries) Unit(ctx context.Context, session *Session) {
 	case 2:
 		w.consume(ctx, s, deadQueue)
 	case 3:
-		s.API.OpenJob(requestContext(), s.Anywhere(), s.Client, blockingQueue, s.name("recover"), recoverJob)
+		s.API.OpenJob(requestContext(), s.anywhere(), s.Client, blockingQueue, s.name("recover"), recoverJob)
 	case 4:
-		s.API.OpenJob(requestContext(), s.Anywhere(), s.Client, deadQueue, s.name("redrive"), redriveJob)
+		s.API.OpenJob(requestContext(), s.anywhere(), s.Client, deadQueue, s.name("redrive"), redriveJob)
 	case 5:
 		if w.pausing.TryLock() {
 			defer w.pausing.Unlock()
@@ -74,7 +74,7 @@ func (w *retries) Unit(ctx context.Context, session *Session) {
 			s.pause(queue, false)
 		}
 	case 6:
-		s.API.Stats(requestContext(), s.Anywhere(), s.Client, queue, false)
+		s.API.Stats(requestContext(), s.anywhere(), s.Client, queue, false)
 	}
 }
 
@@ -170,7 +170,7 @@ func (w *retries) Finish(ctx context.Context, s *Session) {
 	queues := []string{blockingQueue, retriedQueue, deadQueue}
 	nothingLeft := emptied(queues)
 	empty := func(s resolver) bool {
-		s.API.OpenJob(requestContext(), s.Anywhere(), s.Client, blockingQueue, s.name("recover"), recoverJob)
+		s.API.OpenJob(requestContext(), s.anywhere(), s.Client, blockingQueue, s.name("recover"), recoverJob)
 		for _, queue := range queues {
 			s.pause(queue, false) // Resume on every round, because a pause request that a client gave up on may still take effect late.
 		}

@@ -27,11 +27,11 @@ func (expiries) Fill(ctx context.Context, s *Session, _ int64) {
 		for !succeeds() && wait(ctx, backoff) {
 		}
 	}
-	retry(func() bool { return s.API.CreateBallastQueue(ctx, s.Anywhere()) })
+	retry(func() bool { return s.API.CreateBallastQueue(ctx, s.anywhere()) })
 	due := time.Now().Add(ballastSendTime)
 	for range expiringMessages / client.BallastBatch {
-		retry(func() bool { return s.API.SendBallast(ctx, s.Anywhere(), due) })
+		retry(func() bool { return s.API.SendBallast(ctx, s.anywhere(), due) })
 	}
-	retry(func() bool { return s.API.LimitMessages(ctx, s.Anywhere(), ExpiriesQuota) })
+	retry(func() bool { return s.API.LimitMessages(ctx, s.anywhere(), ExpiriesQuota) })
 	wait(ctx, time.Until(due.Add(client.BallastRetention-expiryInRun)))
 }

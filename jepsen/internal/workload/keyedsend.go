@@ -78,7 +78,7 @@ func (w *keyedSend) Finish(ctx context.Context, s *Session) { w.keys.settleAll(c
 
 // consume receives one message and usually acks it.
 func consume(ctx context.Context, s *Session, queue string) {
-	got := s.API.Recv(requestContext(), s.Anywhere(), s.Client, queue, 1)
+	got := s.API.Recv(requestContext(), s.anywhere(), s.Client, queue, 1)
 	if got.Outcome != history.OK || got.MessageID == "" {
 		if got.Outcome != history.OK {
 			backOff(ctx, got)
@@ -94,7 +94,7 @@ func consume(ctx context.Context, s *Session, queue string) {
 	case 2: // Let the lease expire.
 	case 3:
 		settleUntilKnown(ctx, s, client.SettleRequest{Kind: history.Ack, Token: lease})
-		s.API.Settle(requestContext(), s.Anywhere(), s.Client, client.SettleRequest{Kind: history.Ack, Token: lease, Expect: "stale_token"})
+		s.API.Settle(requestContext(), s.anywhere(), s.Client, client.SettleRequest{Kind: history.Ack, Token: lease, Expect: "stale_token"})
 	}
 }
 
@@ -105,7 +105,7 @@ const settleTries = 5
 // settleUntilKnown sends a request that uses a lease or a handle, and retries it at other nodes until its
 // outcome is definite. It makes at most settleTries attempts, and returns the last one.
 func settleUntilKnown(ctx context.Context, s *Session, r client.SettleRequest) *history.Op {
-	target := s.Anywhere()
+	target := s.anywhere()
 	var o *history.Op
 	for range settleTries {
 		o = s.API.Settle(requestContext(), target, s.Client, r)
@@ -115,7 +115,7 @@ func settleUntilKnown(ctx context.Context, s *Session, r client.SettleRequest) *
 		if !backOff(ctx, o) {
 			break
 		}
-		target = s.Elsewhere(target.Node)
+		target = s.elsewhere(target.Node)
 	}
 	return o
 }

@@ -44,7 +44,7 @@ func (w *lifecycle) Unit(ctx context.Context, s *Session) {
 	case 3:
 		in.badToken(s)
 	case 4:
-		s.API.Stats(requestContext(), s.Anywhere(), s.Client, in.queue, false)
+		s.API.Stats(requestContext(), s.anywhere(), s.Client, in.queue, false)
 	}
 }
 
@@ -53,7 +53,7 @@ func (w *lifecycle) Finish(context.Context, *Session) {}
 
 // send sends a message, and sometimes inspects or discards it.
 func (w stage) send(ctx context.Context, s *Session) {
-	o := s.API.Send(requestContext(), s.Anywhere(), s.Client, client.SendRequest{
+	o := s.API.Send(requestContext(), s.anywhere(), s.Client, client.SendRequest{
 		Queue: w.queue, Payload: s.name("life"), DelaySeconds: s.Dice.Weighted(70, 30), WantHandle: true,
 	})
 	if o.Outcome != history.OK {
@@ -62,16 +62,16 @@ func (w stage) send(ctx context.Context, s *Session) {
 	handle := client.HandleOf(o)
 	switch s.Dice.Weighted(70, 20, 10) {
 	case 1:
-		s.API.Settle(requestContext(), s.Anywhere(), s.Client, client.SettleRequest{Kind: history.Inspect, Token: handle})
+		s.API.Settle(requestContext(), s.anywhere(), s.Client, client.SettleRequest{Kind: history.Inspect, Token: handle})
 	case 2:
 		settleUntilKnown(ctx, s, client.SettleRequest{Kind: history.Discard, Token: handle})
-		s.API.Settle(requestContext(), s.Anywhere(), s.Client, client.SettleRequest{Kind: history.Inspect, Token: handle})
+		s.API.Settle(requestContext(), s.anywhere(), s.Client, client.SettleRequest{Kind: history.Inspect, Token: handle})
 	}
 }
 
 // work receives one message and performs a random action on its lease.
 func (w stage) work(ctx context.Context, s *Session) {
-	got := s.API.Recv(requestContext(), s.Anywhere(), s.Client, w.queue, 1)
+	got := s.API.Recv(requestContext(), s.anywhere(), s.Client, w.queue, 1)
 	if got.Outcome != history.OK || got.MessageID == "" {
 		return
 	}
@@ -81,7 +81,7 @@ func (w stage) work(ctx context.Context, s *Session) {
 	}
 	stale := func() {
 		kinds := []history.Kind{history.Ack, history.Nack, history.Release, history.Fail, history.Discard, history.Renew}
-		s.API.Settle(requestContext(), s.Anywhere(), s.Client, client.SettleRequest{
+		s.API.Settle(requestContext(), s.anywhere(), s.Client, client.SettleRequest{
 			Kind: dice.Pick(s.Dice, kinds), Token: lease, Expect: "stale_token",
 		})
 	}
@@ -121,7 +121,7 @@ func (w stage) work(ctx context.Context, s *Session) {
 // message without leasing it. Sometimes it then repeats the request with the same handle, which is stale
 // by then.
 func (w stage) handleFailed(ctx context.Context, s *Session) {
-	pages := s.API.Messages(requestContext(), s.Anywhere(), s.Client, w.queue, "failed", true, false)
+	pages := s.API.Messages(requestContext(), s.anywhere(), s.Client, w.queue, "failed", true, false)
 	var failed []history.Item
 	for _, p := range pages {
 		failed = append(failed, p.Items...)
@@ -139,13 +139,13 @@ func (w stage) handleFailed(ctx context.Context, s *Session) {
 	}
 	settleUntilKnown(ctx, s, client.SettleRequest{Kind: kind, Token: handle})
 	if s.Dice.Chance(0.3) {
-		s.API.Settle(requestContext(), s.Anywhere(), s.Client, client.SettleRequest{Kind: kind, Token: handle})
+		s.API.Settle(requestContext(), s.anywhere(), s.Client, client.SettleRequest{Kind: kind, Token: handle})
 	}
 }
 
 // badToken sends a settlement with a malformed token.
 func (w stage) badToken(s *Session) {
-	s.API.Settle(requestContext(), s.Anywhere(), s.Client, client.SettleRequest{
+	s.API.Settle(requestContext(), s.anywhere(), s.Client, client.SettleRequest{
 		Kind:   dice.Pick(s.Dice, []history.Kind{history.Ack, history.Renew, history.Fail}),
 		Token:  client.Token{Secret: s.name("no-token"), Queue: w.queue},
 		Expect: "invalid_token",

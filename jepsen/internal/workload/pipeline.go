@@ -43,20 +43,20 @@ func (w *pipeline) Unit(ctx context.Context, s *Session) {
 // Finish implements Workload.
 func (w *pipeline) Finish(ctx context.Context, s *Session) { w.keys.settleAll(ctx, s, 0) }
 
-// Root returns the name of the message that entered the pipeline's first stage and led to this payload.
+// rootOf returns the name of the message that entered the pipeline's first stage and led to this payload.
 // Each stage keeps that name at the start of the payload that it forwards, before a "#".
-func Root(payload string) (root string, ok bool) {
+func rootOf(payload string) (root string, ok bool) {
 	root, _, ok = strings.Cut(payload, "#")
 	return root, ok && strings.HasPrefix(root, "root-")
 }
 
 // move advances one message to the next stage.
 func (w *pipeline) move(ctx context.Context, s *Session, stage int) {
-	got := s.API.Recv(requestContext(), s.Anywhere(), s.Client, w.stages[stage], 1)
+	got := s.API.Recv(requestContext(), s.anywhere(), s.Client, w.stages[stage], 1)
 	if got.Outcome != history.OK || got.MessageID == "" {
 		return
 	}
-	root, ok := Root(got.Payload)
+	root, ok := rootOf(got.Payload)
 	if !ok {
 		return // A planted bug can deliver an unexpected payload, which the checkers report.
 	}
@@ -64,7 +64,7 @@ func (w *pipeline) move(ctx context.Context, s *Session, stage int) {
 	if s.Dice.Chance(0.5) {
 		r.Key = fmt.Sprintf("%s.%d", root, stage+1)
 	}
-	target := s.Anywhere()
+	target := s.anywhere()
 	for try := range settleTries {
 		r.Payload = fmt.Sprintf("%s#%d.%s.%d", root, stage+1, s.name("move"), try)
 		o := s.API.AckAndSend(requestContext(), target, s.Client, client.LeaseOf(got), r)
@@ -74,6 +74,6 @@ func (w *pipeline) move(ctx context.Context, s *Session, stage int) {
 		if !backOff(ctx, o) {
 			return
 		}
-		target = s.Elsewhere(target.Node)
+		target = s.elsewhere(target.Node)
 	}
 }

@@ -36,7 +36,7 @@ func newResolver(s *Session) resolver { return resolver{s, time.Now().Add(resolv
 // resolveAll repeats a request, each time at another node, until the outcome of all its items is definite
 // or s.deadline has passed. It returns the operations of the last attempt.
 func (s resolver) resolveAll(attempt func(client.Target) []*history.Op) []*history.Op {
-	for at := s.Anywhere(); ; at = s.Elsewhere(at.Node) {
+	for at := s.anywhere(); ; at = s.elsewhere(at.Node) {
 		items := attempt(at)
 		i := slices.IndexFunc(items, func(o *history.Op) bool { return shouldRetry(o) || o.Status == http.StatusInsufficientStorage })
 		if i < 0 || time.Now().After(s.deadline) {
@@ -163,7 +163,7 @@ func emptied(queues []string) func(resolver) bool {
 	return func(s resolver) bool {
 		var left, added int64
 		for _, queue := range queues {
-			o := s.API.Stats(requestContext(), s.Anywhere(), s.Client, queue, false)
+			o := s.API.Stats(requestContext(), s.anywhere(), s.Client, queue, false)
 			if o.Stats == nil {
 				return false
 			}

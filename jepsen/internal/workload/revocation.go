@@ -30,8 +30,8 @@ func (*revocation) Queues() []Queue {
 // Unit implements Workload.
 func (w *revocation) Unit(ctx context.Context, s *Session) {
 	key := s.name("key")
-	if o := s.API.PutKey(requestContext(), s.Anywhere(), s.Client, key); o.Outcome == history.OK {
-		s.API.As(key).Send(requestContext(), s.Anywhere(), s.Client, client.SendRequest{Queue: revocationQueue, Payload: key})
+	if o := s.API.PutKey(requestContext(), s.anywhere(), s.Client, key); o.Outcome == history.OK {
+		s.API.As(key).Send(requestContext(), s.anywhere(), s.Client, client.SendRequest{Queue: revocationQueue, Payload: key})
 		w.mu.Lock()
 		w.waiting = append(w.waiting, key)
 		w.mu.Unlock()
@@ -57,7 +57,7 @@ func (w *revocation) takeOldest() (key string, ok bool) {
 // revoke repeats a revocation until it has returned, and reports whether it did.
 func revoke(ctx context.Context, s *Session, key string) bool {
 	for {
-		o := s.API.RevokeKey(requestContext(), s.Anywhere(), s.Client, key)
+		o := s.API.RevokeKey(requestContext(), s.anywhere(), s.Client, key)
 		if o.Outcome == history.OK || o.Status == http.StatusNotFound {
 			return true
 		}

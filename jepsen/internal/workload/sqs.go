@@ -53,13 +53,13 @@ func (s *Session) invocationID() string {
 // the last attempt.
 func (s *Session) invoke(id string, attempt func(client.Attempt) []*history.Op) []*history.Op {
 	limit := dice.Pick(s.Dice, []int{3, 8})
-	for at := (client.Attempt{Target: s.Anywhere(), Client: s.Client, Invocation: id, Number: 1}); ; at.Number++ {
+	for at := (client.Attempt{Target: s.anywhere(), Client: s.Client, Invocation: id, Number: 1}); ; at.Number++ {
 		items := attempt(at)
 		if !sdkRetries(items[0]) || at.Number == limit {
 			return items
 		}
 		time.Sleep(min(max(items[0].RetryAfter, s.Dice.Between(0, shortBackoff<<at.Number)), longestRetryAfter))
-		at.Target = s.Elsewhere(at.Node)
+		at.Target = s.elsewhere(at.Node)
 	}
 }
 

@@ -55,7 +55,7 @@ func (w *window) Unit(ctx context.Context, s *Session) {
 // changeQueue sets the queue's deduplication window to a random value, sets it to its current value again,
 // or recreates the queue.
 func (w *window) changeQueue(ctx context.Context, s *Session) {
-	now := s.API.GetQueue(requestContext(), s.Anywhere(), s.Client, w.queue)
+	now := s.API.GetQueue(requestContext(), s.anywhere(), s.Client, w.queue)
 	if now.Outcome != history.OK || now.Settings == nil || now.Settings.DedupWindowSeconds == nil {
 		w.Finish(ctx, s)
 		return
@@ -63,11 +63,11 @@ func (w *window) changeQueue(ctx context.Context, s *Session) {
 	switch s.Dice.Weighted(50, 20, 30) {
 	case 0:
 		next := dice.Pick(s.Dice, windows)
-		s.API.UpdateQueue(requestContext(), s.Anywhere(), s.Client, w.queue, history.Settings{DedupWindowSeconds: &next})
+		s.API.UpdateQueue(requestContext(), s.anywhere(), s.Client, w.queue, history.Settings{DedupWindowSeconds: &next})
 	case 1:
-		s.API.UpdateQueue(requestContext(), s.Anywhere(), s.Client, w.queue, history.Settings{DedupWindowSeconds: now.Settings.DedupWindowSeconds})
+		s.API.UpdateQueue(requestContext(), s.anywhere(), s.Client, w.queue, history.Settings{DedupWindowSeconds: now.Settings.DedupWindowSeconds})
 	case 2:
-		s.API.DeleteQueue(requestContext(), s.Anywhere(), s.Client, w.queue, "force", now.QueueUID)
+		s.API.DeleteQueue(requestContext(), s.anywhere(), s.Client, w.queue, "force", now.QueueUID)
 		w.Finish(ctx, s)
 	}
 }
@@ -75,12 +75,12 @@ func (w *window) changeQueue(ctx context.Context, s *Session) {
 // Finish implements Workload: it makes sure that the queue exists.
 func (w *window) Finish(ctx context.Context, s *Session) {
 	for ctx.Err() == nil {
-		got := s.API.GetQueue(requestContext(), s.Anywhere(), s.Client, w.queue)
+		got := s.API.GetQueue(requestContext(), s.anywhere(), s.Client, w.queue)
 		if got.Outcome == history.OK {
 			return
 		}
 		if got.Status == http.StatusNotFound {
-			s.API.CreateQueue(requestContext(), s.Anywhere(), s.Client, w.queue, w.Queues()[0].Settings)
+			s.API.CreateQueue(requestContext(), s.anywhere(), s.Client, w.queue, w.Queues()[0].Settings)
 		}
 		if !wait(ctx, 2*backoff) {
 			return

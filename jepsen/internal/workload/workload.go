@@ -66,14 +66,14 @@ func (s *Session) fork(n int) *Session {
 	return &f
 }
 
-// Anywhere returns a random node.
-func (s *Session) Anywhere() client.Target { return dice.Pick(s.Dice, s.Targets) }
+// anywhere returns a random node.
+func (s *Session) anywhere() client.Target { return dice.Pick(s.Dice, s.Targets) }
 
-// Elsewhere returns a random node other than the named one, unless that is the only node.
-func (s *Session) Elsewhere(node string) client.Target {
+// elsewhere returns a random node other than the named one, unless that is the only node.
+func (s *Session) elsewhere(node string) client.Target {
 	others := slices.DeleteFunc(slices.Clone(s.Targets), func(t client.Target) bool { return t.Node == node })
 	if len(others) == 0 {
-		return s.Anywhere()
+		return s.anywhere()
 	}
 	return dice.Pick(s.Dice, others)
 }

@@ -63,9 +63,9 @@ type Config struct {
 
 // The limits of a configuration.
 const (
-	MaxClients   = 100_000
-	MaxBatch     = 1_000
-	MaxSizeBytes = 32 << 20
+	maxClients   = 100_000
+	maxBatch     = 1_000
+	maxSizeBytes = 32 << 20
 	// waitSenders is the number of clients that send in ModeWait.
 	waitSenders = 16
 )
@@ -82,8 +82,8 @@ func (c *Config) Check() error {
 		return fmt.Errorf("the mode must be send, send-batch, cycle or wait, not %q", c.Mode)
 	case len(c.Nodes) == 0 || len(c.Queues) == 0:
 		return fmt.Errorf("there must be a node and a queue")
-	case c.Clients < 1 || c.Clients > MaxClients:
-		return fmt.Errorf("there must be 1 to %d clients", MaxClients)
+	case c.Clients < 1 || c.Clients > maxClients:
+		return fmt.Errorf("there must be 1 to %d clients", maxClients)
 	case c.Duration <= 0 || c.Warmup < 0 || c.Timeout <= 0:
 		return fmt.Errorf("the durations must be positive")
 	case c.RatePerSecond < 0 || c.RatePerSecond > 1e6:
@@ -98,10 +98,10 @@ func (c *Config) Check() error {
 		return fmt.Errorf("tenants apply to the send, cycle and wait modes")
 	case c.Topic != "" && c.Mode != ModeSend && c.Mode != ModeSendBatch:
 		return fmt.Errorf("publishing applies to the send and send-batch modes")
-	case c.Batch < 1 || c.Batch > MaxBatch:
-		return fmt.Errorf("a batch must have 1 to %d messages", MaxBatch)
-	case c.SizeBytes < 0 || c.SizeBytes > MaxSizeBytes:
-		return fmt.Errorf("a payload must have 0 to %d bytes", MaxSizeBytes)
+	case c.Batch < 1 || c.Batch > maxBatch:
+		return fmt.Errorf("a batch must have 1 to %d messages", maxBatch)
+	case c.SizeBytes < 0 || c.SizeBytes > maxSizeBytes:
+		return fmt.Errorf("a payload must have 0 to %d bytes", maxSizeBytes)
 	case c.Mode == ModeWait && c.SizeBytes < stampBytes:
 		return fmt.Errorf("a payload of this mode must have at least %d bytes, because it carries its scheduled time", stampBytes)
 	}

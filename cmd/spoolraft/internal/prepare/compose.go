@@ -37,12 +37,12 @@ type Compose struct {
 	Backups string      `json:"backups,omitempty"` // the parent of a node's directory for backups, or "" for no backups
 }
 
-// IsUsed reports whether the nodes get Compose files.
-func (c Compose) IsUsed() bool { return c != Compose{} }
+// isUsed reports whether the nodes get Compose files.
+func (c Compose) isUsed() bool { return c != Compose{} }
 
 // hasSameDataAs reports whether a node looks for its data in the same place under both sets of options.
 func (c Compose) hasSameDataAs(other Compose) bool {
-	return c.IsUsed() == other.IsUsed() && c.Data == other.Data
+	return c.isUsed() == other.isUsed() && c.Data == other.Data
 }
 
 // These patterns admit no character that means something to YAML or to Compose inside double quotes.
@@ -65,7 +65,7 @@ func (r Request) savedCompose() (saved Compose, err error) {
 
 // composeOptions returns the saved options with those of the request applied, and checks them.
 func (r Request) composeOptions(saved Compose, nodes []Node) (Compose, error) {
-	if !saved.IsUsed() && !r.Compose.IsUsed() {
+	if !saved.isUsed() && !r.Compose.isUsed() {
 		return saved, nil
 	}
 	c := Compose{

@@ -14,7 +14,7 @@ import (
 	"github.com/spoolraft/spoolraft/internal/disk/durable"
 )
 
-// ComposeDir is the subdirectory of a prepared directory that has a Compose project for each node:
+// composeDir is the subdirectory of a prepared directory that has a Compose project for each node:
 //
 //	compose.yaml
 //	backup.env        which Compose reads itself
@@ -23,7 +23,7 @@ import (
 //
 // A copy belongs to whoever made it, and the containers run as another user. So everybody may read what is
 // inside "private", but only the owner may enter that directory. Docker mounts its subdirectories as root.
-const ComposeDir = "compose"
+const composeDir = "compose"
 
 const (
 	composeFile = "compose.yaml"
@@ -33,7 +33,7 @@ const (
 	mountedFileMode = 0o644
 )
 
-func (r Request) projectOf(name string) string { return filepath.Join(r.Dir, ComposeDir, name) }
+func (r Request) projectOf(name string) string { return filepath.Join(r.Dir, composeDir, name) }
 
 // writeProjects saves the options, and brings each node's Compose project up to date.
 func (r Request) writeProjects(before Layout, result *Result) error {
@@ -77,7 +77,7 @@ func (r Request) writeProject(n Node, options Compose) error {
 	}
 	backupEnv := files[backupFile]
 	delete(files, backupFile)
-	files[configFile] = fmt.Appendf(nil, "# This is a copy, which \"spoolraft cluster prepare\" rewrites. Edit %s.\n%s", SettingsFile, files[configFile])
+	files[configFile] = fmt.Appendf(nil, "# This is a copy, which \"spoolraft cluster prepare\" rewrites. Edit %s.\n%s", settingsFileName, files[configFile])
 	trusted := slices.Concat(files[certs.AuthorityFile], []byte("\n"), files[filepath.Join(apiDir, certs.AuthorityFile)])
 	compose, err := options.file(n, trusted)
 	if err != nil {

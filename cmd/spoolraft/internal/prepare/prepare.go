@@ -22,7 +22,7 @@ import (
 
 // The names of the files and subdirectories in a prepared directory.
 const (
-	AdminKeyFile = "admin.key"
+	adminKeyFile = "admin.key"
 	NodesDir     = "nodes"
 	layoutFile   = "cluster.json"
 	contextFile  = "context"
@@ -72,7 +72,7 @@ type Result struct {
 
 // AdminKey returns the API key in a prepared directory, or "" if it has none.
 func AdminKey(dir string) string {
-	key, _ := textfile.ReadASCII(filepath.Join(dir, AdminKeyFile))
+	key, _ := textfile.ReadASCII(filepath.Join(dir, adminKeyFile))
 	return strings.TrimSpace(string(key))
 }
 
@@ -120,7 +120,7 @@ func (r Request) Run() (result Result, err error) {
 	if err == nil {
 		err = r.writeSettings(settings, result.Layout)
 	}
-	if err == nil && result.Compose.IsUsed() {
+	if err == nil && result.Compose.isUsed() {
 		err = r.writeProjects(before, &result)
 	}
 	_, outside := r.holders(result.Nodes)
@@ -319,7 +319,7 @@ func (r Request) authority(newCluster bool) (*certs.Authority, error) {
 // createShared creates the secrets of a new cluster. If the admin key file already exists, its key is
 // reused.
 func (r Request) createShared(l Layout) (map[string][]byte, error) {
-	path := filepath.Join(r.Dir, AdminKeyFile)
+	path := filepath.Join(r.Dir, adminKeyFile)
 	if !exists(path) {
 		if err := durable.WriteFile(path, []byte(client.NewKey()+"\n")); err != nil {
 			return nil, err

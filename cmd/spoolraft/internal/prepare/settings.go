@@ -18,8 +18,8 @@ import (
 	"github.com/spoolraft/spoolraft/internal/disk/durable"
 )
 
-// SettingsFile is the file in a prepared directory with the settings of all nodes.
-const SettingsFile = "settings.yaml"
+// settingsFileName is the file in a prepared directory with the settings of all nodes.
+const settingsFileName = "settings.yaml"
 
 const emptySettings = `# The settings of all nodes, such as "max-payload: 4194304". "spoolraft serve --help" lists them.
 # The function upgrade of deploy/cluster.sh applies a change.
@@ -27,7 +27,7 @@ const emptySettings = `# The settings of all nodes, such as "max-payload: 419430
 
 // A node's config.yaml ends with a copy of the cluster's settings, between these lines. deploy/install.sh knows them too.
 const (
-	copyBegins = "# BEGIN a copy of " + SettingsFile + ". Edit that file, because cluster prepare rewrites these lines.\n"
+	copyBegins = "# BEGIN a copy of " + settingsFileName + ". Edit that file, because cluster prepare rewrites these lines.\n"
 	copyEnds   = "# END of the copy\n"
 )
 
@@ -145,7 +145,7 @@ func (r Request) planSettings(before Layout, result *Result) (settingsFile, erro
 }
 
 func (r Request) readSettings() (settingsFile, error) {
-	path := filepath.Join(r.Dir, SettingsFile)
+	path := filepath.Join(r.Dir, settingsFileName)
 	text, err := textfile.Read(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return parseSettings(textfile.Text{File: path, Data: []byte(emptySettings)})
@@ -201,11 +201,11 @@ func (r Request) checkSettings(n Node, own, shared settingsFile, compose Compose
 func overridden(name, value string, n Node, compose Compose) string {
 	isPort := func(port string) bool { return value == ":"+port || value == net.JoinHostPort(n.Host, port) }
 	switch {
-	case name == "data" && compose.IsUsed():
+	case name == "data" && compose.isUsed():
 		return "the Compose file sets the data directory: use --compose-data"
 	case name == "data":
 		return "the systemd unit sets the data directory: remove the line, and see docs/operations/systemd.md#run-the-service"
-	case !compose.IsUsed():
+	case !compose.isUsed():
 	case name == "node-id" && value != n.Name, name == "peer" && !isPort(peerPort), name == "gossip" && !isPort(gossipPort):
 		return "the Compose file sets it"
 	}

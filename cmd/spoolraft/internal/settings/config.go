@@ -65,8 +65,8 @@ type Config struct {
 // The default listen addresses and limits.
 const (
 	DefaultHTTP   = ":8080"
-	DefaultPeer   = ":7000"
-	DefaultGossip = ":7946"
+	defaultPeer   = ":7000"
+	defaultGossip = ":7946"
 
 	defaultMaxPayload = 1 << 20
 	minMemory         = budget.Size(64 << 20)
@@ -80,17 +80,17 @@ const (
 	QueuesUsage = "`directory` with one NAME.yaml or NAME.yml file for each queue, and one NAME.topic.yaml for each topic, to create if it is missing, and one NAME.schedule.yaml for each schedule (default " + DefaultQueues + ", if it exists)"
 )
 
-// Error describes an invalid configuration in one line.
-type Error struct{ text string }
+// invalidError describes an invalid configuration in one line.
+type invalidError struct{ text string }
 
-func (e Error) Error() string { return e.text }
+func (e invalidError) Error() string { return e.text }
 
 // ExitCode returns the exit code for usage errors.
-func (Error) ExitCode() int { return 2 }
+func (invalidError) ExitCode() int { return 2 }
 
-// Errorf returns an [Error].
+// Errorf returns an [invalidError].
 func Errorf(format string, args ...any) error {
-	return Error{fmt.Sprintf(format, args...)}
+	return invalidError{fmt.Sprintf(format, args...)}
 }
 
 const (
@@ -105,8 +105,8 @@ func (c *Config) AddFlags(f *pflag.FlagSet) {
 	f.StringVar(&c.NodeID, "node-id", "", "permanent name of this node, unique in the cluster (required)")
 	f.StringVar(&c.Data, "data", "", "data `directory` for the Raft log and snapshots (required)")
 	f.StringVar(&c.HTTP, "http", DefaultHTTP, "listen `address` of the HTTP API; with --insecure-any-key, the default is on 127.0.0.1")
-	f.StringVar(&c.Peer, "peer", DefaultPeer, "listen `address` for Raft and forwarded requests; a new single node binds to 127.0.0.1 unless --peer, --gossip or --advertise is set")
-	f.StringVar(&c.Gossip, "gossip", DefaultGossip, "listen `address` for gossip, TCP and UDP; a new single node binds to 127.0.0.1 unless --peer, --gossip or --advertise is set")
+	f.StringVar(&c.Peer, "peer", defaultPeer, "listen `address` for Raft and forwarded requests; a new single node binds to 127.0.0.1 unless --peer, --gossip or --advertise is set")
+	f.StringVar(&c.Gossip, "gossip", defaultGossip, "listen `address` for gossip, TCP and UDP; a new single node binds to 127.0.0.1 unless --peer, --gossip or --advertise is set")
 	f.StringVar(&c.Advertise, "advertise", "", "host[:port] at which the other nodes reach --peer (default: a private address of this machine, or else the one that routes to --join)")
 	f.StringSliceVar(&c.Join, "join", nil, "gossip addresses (host:port) of the cluster's nodes, separated by commas; may include this node")
 	f.IntVar(&c.Expect, "expect", 0, "number of nodes that bootstrap the cluster; required with --join, otherwise 1")
@@ -244,7 +244,7 @@ func (c *Config) fromText(f *pflag.FlagSet, text textfile.Text) error {
 	documents, err := text.Settings()
 	switch {
 	case len(documents) == 0 && err != nil:
-		return Error{err.Error()}
+		return invalidError{err.Error()}
 	case len(documents) == 0:
 		return nil
 	case err != nil:

@@ -61,7 +61,7 @@ log-level: warn
 	if err != nil {
 		t.Fatal(err)
 	}
-	if c.NodeID != "from-flag" || c.Data != "from-env" || c.HTTP != ":1" || c.Peer != DefaultPeer || c.Expect != 3 {
+	if c.NodeID != "from-flag" || c.Data != "from-env" || c.HTTP != ":1" || c.Peer != defaultPeer || c.Expect != 3 {
 		t.Errorf("resolved to %+v", c)
 	}
 	if len(c.Join) != 2 || c.Join[1] != "b:2" || !c.InsecureAnyKey || c.LogLevel.String() != "WARN" {

@@ -32,5 +32,5 @@ func ReadInput(stdin io.Reader, path string) (Text, error) {
 	if err != nil {
 		return Text{}, err
 	}
-	return Decode(in.Name, data)
+	return decode(in.Name, data)
 }

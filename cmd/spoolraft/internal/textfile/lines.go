@@ -8,7 +8,7 @@ type Line struct {
 	Text   []byte
 }
 
-// Splitter splits a stream into lines as its blocks arrive. It accepts the same encodings as [Decode].
+// Splitter splits a stream into lines as its blocks arrive. It accepts the same encodings as [decode].
 //
 // Lines become message payloads, so a carriage return inside a line is kept. A lone carriage return ends a
 // line only if the stream contains no line feed. For such a stream, and for UTF-16, [Splitter.Split]

@@ -60,7 +60,7 @@ func Read(path string) (Text, error) {
 	if err != nil {
 		return Text{}, err
 	}
-	return Decode(path, data)
+	return decode(path, data)
 }
 
 // ReadASCII is like [Read], but does not check that the text is valid UTF-8. It is meant for keys and
@@ -81,8 +81,8 @@ func ReadASCII(path string) ([]byte, error) {
 	return text.Data, nil
 }
 
-// Decode decodes the contents of the named file.
-func Decode(file string, data []byte) (Text, error) {
+// decode decodes the contents of the named file.
+func decode(file string, data []byte) (Text, error) {
 	text, err := normalize(file, data)
 	if err != nil {
 		return Text{}, err

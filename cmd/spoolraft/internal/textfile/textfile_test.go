@@ -51,7 +51,7 @@ func TestEncodings(t *testing.T) {
 				t.Errorf("%s: got %q and %v", name, got, err)
 			}
 		}
-		text, err := Decode("f", []byte(tt.data))
+		text, err := decode("f", []byte(tt.data))
 		check(string(text.Data), err)
 		for size := range len(tt.data) + 1 {
 			check(streamed(tt.data, size+1))

@@ -162,17 +162,17 @@ func appendEscaped(b []byte, text string, keepSlash bool) []byte {
 	return b
 }
 
-// Headers are the request headers that AWS SDKs send, in canonical form.
-var Headers = []string{
+// headers are the request headers that AWS SDKs send, in canonical form.
+var headers = []string{
 	"Amz-Sdk-Invocation-Id", "Amz-Sdk-Request", "Content-Type", "X-Amz-Content-Sha256", headerDate, headerToken,
 	"X-Amz-Target", "X-Amz-User-Agent", "X-Amzn-Query-Mode",
 }
 
-// canonicalNames maps the lowercase form of each name in [Headers] to its canonical form. Looking a name
+// canonicalNames maps the lowercase form of each name in [headers] to its canonical form. Looking a name
 // up here avoids the allocation of canonicalizing it.
 var canonicalNames = func() map[string]string {
 	names := make(map[string]string)
-	for _, name := range Headers {
+	for _, name := range headers {
 		names[strings.ToLower(name)] = name
 	}
 	return names

@@ -25,7 +25,7 @@ var (
 	BatchRequestTooLong      = &Kind{"BatchRequestTooLong", legacy + "BatchRequestTooLong", 400, "payload_too_large"}
 	EmptyBatchRequest        = &Kind{"EmptyBatchRequest", legacy + "EmptyBatchRequest", 400, "bad_request"}
 	InvalidBatchEntryID      = &Kind{"InvalidBatchEntryId", legacy + "InvalidBatchEntryId", 400, "bad_request"}
-	TooManyEntries           = &Kind{"TooManyEntriesInBatchRequest", legacy + "TooManyEntriesInBatchRequest", 400, "bad_request"}
+	tooManyEntries           = &Kind{"TooManyEntriesInBatchRequest", legacy + "TooManyEntriesInBatchRequest", 400, "bad_request"}
 	UnsupportedOperation     = &Kind{"UnsupportedOperation", legacy + "UnsupportedOperation", 400, "bad_request"}
 	ReceiptHandleIsInvalid   = &Kind{"ReceiptHandleIsInvalid", "ReceiptHandleIsInvalid", 404, "invalid_token"}
 	ResourceNotFound         = &Kind{"ResourceNotFoundException", "ResourceNotFoundException", 404, "resource_not_found"}
@@ -43,8 +43,8 @@ var (
 	MissingParameter           = &Kind{"MissingRequiredParameterException", "MissingParameter", 400, "bad_request"}
 	InvalidAction              = &Kind{"InvalidAction", "InvalidAction", 400, "bad_request"}
 	UnknownOperation           = &Kind{"UnknownOperationException", "UnknownOperationException", 404, "path_not_found"}
-	MalformedJSON              = &Kind{"SerializationException", "SerializationException", 400, "bad_request"}
-	MalformedQuery             = &Kind{"MalformedQueryString", "MalformedQueryString", 400, "bad_request"}
+	malformedJSON              = &Kind{"SerializationException", "SerializationException", 400, "bad_request"}
+	malformedQuery             = &Kind{"MalformedQueryString", "MalformedQueryString", 400, "bad_request"}
 	MalformedRequest           = &Kind{"MalformedHttpRequestException", "MalformedHttpRequestException", 400, "bad_request"}
 	MethodNotAllowed           = &Kind{"MethodNotAllowed", "MethodNotAllowed", 405, "method_not_allowed"}
 	RequestTimeout             = &Kind{"RequestTimeoutException", "RequestTimeout", 408, "body_timeout"}
@@ -54,7 +54,7 @@ var (
 	SignatureDoesNotMatch      = &Kind{"InvalidSignatureException", "SignatureDoesNotMatch", 403, "unauthenticated"}
 	InvalidClientTokenID       = &Kind{"UnrecognizedClientException", "InvalidClientTokenId", 403, "unauthenticated"}
 	MissingAuthenticationToken = &Kind{"MissingAuthenticationTokenException", "MissingAuthenticationToken", 403, "unauthenticated"}
-	InternalFailure            = &Kind{"InternalFailure", "InternalFailure", 500, "operation_unconfirmed"}
+	internalFailure            = &Kind{"InternalFailure", "InternalFailure", 500, "operation_unconfirmed"}
 	ServiceUnavailable         = &Kind{"ServiceUnavailable", "ServiceUnavailable", 503, "unavailable"}
 )
 
@@ -66,7 +66,7 @@ type Error struct {
 }
 
 // ErrUnconfirmed says that the cluster does not know the outcome of a request.
-var ErrUnconfirmed = &Error{InternalFailure,
+var ErrUnconfirmed = &Error{internalFailure,
 	"The outcome of this request is unknown: it may have been applied, or may still be. Retry it."}
 
 // Unavailable says that the cluster did not apply a request, and why.
@@ -91,8 +91,8 @@ func Quote(text string) string {
 // SenderFault reports whether the request, rather than the server, caused the error.
 func (k *Kind) SenderFault() bool { return k.Status < http.StatusInternalServerError }
 
-// Retried reports whether SDKs retry a request that fails in this way.
-func (k *Kind) Retried() bool {
+// retried reports whether SDKs retry a request that fails in this way.
+func (k *Kind) retried() bool {
 	return !k.SenderFault() || k.Code == RequestThrottled.Code || k.Code == throttling.Code
 }
 
@@ -108,7 +108,7 @@ func (e *Error) Encode(p Protocol, header http.Header, requestID string) []byte 
 	if e.SenderFault() {
 		fault = "Sender"
 	}
-	if e.Retried() {
+	if e.retried() {
 		header.Set("X-Amz-Retry-After", retryAfterMs)
 	}
 	w := &Response{protocol: p}

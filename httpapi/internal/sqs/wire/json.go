@@ -7,7 +7,7 @@ import (
 	"github.com/spoolraft/spoolraft/internal/jsonscan"
 )
 
-var errNotAnObject = MalformedJSON.Errorf("The request body must be a JSON object in UTF-8. Nothing was changed.")
+var errNotAnObject = malformedJSON.Errorf("The request body must be a JSON object in UTF-8. Nothing was changed.")
 
 func (d *decoder) decodeJSON(r *Request, body []byte) {
 	if len(body) == 0 {

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-var errNotAForm = MalformedQuery.Errorf("The parameters are not correctly URL-encoded. Nothing was changed.")
+var errNotAForm = malformedQuery.Errorf("The parameters are not correctly URL-encoded. Nothing was changed.")
 
 // decodeForm reads the parameters of the URL and of the body together.
 func (d *decoder) decodeForm(r *Request, query string, body []byte, onlyInSQS func(string) bool) {

@@ -261,7 +261,7 @@ func (d *decoder) pairs(to []Pair, name string, v value, read func(value) (strin
 }
 
 var (
-	errTooManyEntries = TooManyEntries.Errorf("A batch can have at most %d entries. Nothing was changed. Split the batch.", MaxBatchEntries)
+	errTooManyEntries = tooManyEntries.Errorf("A batch can have at most %d entries. Nothing was changed. Split the batch.", MaxBatchEntries)
 	errTooManyItems   = InvalidParameterValue.Errorf("The request has more than %d parameters. Nothing was changed.", maxItems)
 )
 
@@ -279,7 +279,7 @@ func (d *decoder) expect(name, what string, ok bool) {
 	}
 	kind := InvalidParameterValue
 	if d.protocol == JSON {
-		kind = MalformedJSON
+		kind = malformedJSON
 	}
 	d.err = kind.Errorf("The parameter %s must be %s. Nothing was changed.", name, what)
 }

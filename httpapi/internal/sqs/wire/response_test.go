@@ -69,7 +69,7 @@ func TestErrors(t *testing.T) {
 	for kind, want := range map[*Kind][2]string{
 		QueueDoesNotExist: {"AWS.SimpleQueueService.NonExistentQueue;Sender", ""},
 		RequestThrottled:  {"RequestThrottled;Sender", retryAfterMs},
-		InternalFailure:   {"InternalFailure;Receiver", retryAfterMs},
+		internalFailure:   {"InternalFailure;Receiver", retryAfterMs},
 	} {
 		h := http.Header{}
 		kind.Errorf("m").Encode(JSON, h, "7")

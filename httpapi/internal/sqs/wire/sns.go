@@ -120,7 +120,7 @@ func (e *Error) In(p Protocol) *Error {
 		kind.Code = "InvalidParameter"
 	case AccessDenied.Code:
 		kind.Code = "AuthorizationError"
-	case InternalFailure.Code:
+	case internalFailure.Code:
 		kind.Code = "InternalError"
 	case RequestThrottled.Code:
 		kind.Code, kind.Status = throttling.Code, throttling.Status

@@ -1191,8 +1191,8 @@ paths:
       tags: [messages]
       summary: Return a message for a retry.
       description: |
-        Requires the scope `receive`. The request has no body. It fails instead if its retries already equal `maxRetries`. The header
-        `Spooler-Delay-Seconds` overrides the queue's backoff, even if it is 0.
+        Requires the scope `receive`. The request has no body. It fails instead if its retries already equal `maxRetries`. A delay overrides
+        the queue's backoff, even if it is 0.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/leaseToken"
@@ -1685,7 +1685,7 @@ paths:
           headers:
             X-Request-Id: { $ref: "#/components/headers/RequestId" }
             Spooler-Leader: { $ref: "#/components/headers/Leader" }
-            Spooler-Lease-Remaining-Ms: { $ref: "#/components/headers/LeaseRemaining" }
+            Spooler-Lease-Remaining-Ms: { $ref: "#/components/headers/LeaseRemaining", description: "The time that is left for the first item that has a deadline." }
             Spooler-Retry-Backoff: { $ref: "#/components/headers/RetryBackoff" }
             Spooler-Sqs-Omitted: { $ref: "#/components/headers/SqsOmitted" }
           content:
@@ -1791,7 +1791,7 @@ paths:
       operationId: createTopic
       tags: [topics]
       summary: Create a topic.
-      description: "Requires the scope `admin`. The body is optional. An existing topic with other settings gets 409 `topic_exists`."
+      description: "Requires the scope `admin`. The body is optional."
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/topicName"
@@ -1981,7 +1981,7 @@ paths:
       summary: Subscribe a queue to a topic, or replace its subscription.
       description: |
         Requires the scope `admin`. Omitted fields get their defaults. With the header `Prefer: keep-filter`, a request that would remove a
-        filter gets 400. The queue of a new subscription must be active.
+        filter gets 400.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/topicName"
@@ -2184,9 +2184,7 @@ paths:
       operationId: putSchedule
       tags: [schedules]
       summary: Create a schedule or replace its definition.
-      description: |
-        Requires the scopes `schedule` and `send`. An equal definition changes nothing and a pause stays in effect, so the request is
-        safe to repeat. The queue or topic need not exist yet.
+      description: "Requires the scopes `schedule` and `send`. A pause stays in effect, and the request is safe to repeat."
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/scheduleName"
@@ -2225,7 +2223,7 @@ paths:
       operationId: getSchedule
       tags: [schedules]
       summary: Get a schedule with its last and next ticks.
-      description: Requires the scope `read` or `schedule`.
+      description: "Requires the scope `read` or `schedule`."
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/scheduleName"
@@ -2248,7 +2246,7 @@ paths:
       operationId: deleteSchedule
       tags: [schedules]
       summary: Delete a schedule.
-      description: Requires the scope `schedule`. The messages that it has sent stay in their queues.
+      description: "Requires the scope `schedule`. It stores nothing after the response, and its messages stay."
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/scheduleName"
@@ -2269,7 +2267,7 @@ paths:
       operationId: pauseSchedule
       tags: [schedules]
       summary: Pause a schedule.
-      description: Requires the scope `schedule`. The schedule stores no message after the response.
+      description: "Requires the scope `schedule`. It stores nothing after the response."
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/scheduleName"
@@ -2599,7 +2597,7 @@ paths:
       operationId: deleteChannel
       tags: [channels]
       summary: Delete a channel.
-      description: Requires the scope `admin`. The channel's deduplication keys in the cluster are deleted with it.
+      description: "Requires the scope `admin`. Its keys in the cluster are deleted with it."
       parameters:
         - $ref: "#/components/parameters/channelName"
       responses:
@@ -2783,7 +2781,7 @@ paths:
       operationId: putConnector
       tags: [channels]
       summary: Create a connector or replace its configuration.
-      description: Requires the scope `admin`. Channels that use the connector are reloaded.
+      description: "Requires the scope `admin`. Its channels are reloaded."
       parameters:
         - $ref: "#/components/parameters/connectorName"
       requestBody:
@@ -3019,6 +3017,9 @@ paths:
   /readyz:
     get:
       operationId: ready
+      description: |
+        A node that is [not ready](https://github.com/spoolraft/spoolraft/blob/main/docs/operations/health.md#readiness) responds with 503 and
+        a `reason`. `missing` lists unreachable members.
       tags: [server]
       summary: Check that this node knows a leader, has caught up and is a voter.
       security: []
@@ -3059,7 +3060,7 @@ paths:
     get:
       operationId: openapi
       tags: [server]
-      summary: Get this OpenAPI document.
+      summary: Get the OpenAPI document.
       security: []
       responses:
         "200":
@@ -4082,21 +4083,21 @@ components:
       type: object
       additionalProperties: false
       properties:
-        cron: { type: string, description: "Five fields, or a name such as `@daily`." }
+        cron: { type: string, description: "A [cron expression](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/http-schedules.md#cron-expressions)." }
         timeZone: { type: string, description: The IANA time zone of `cron`. The default is UTC. }
-        everySeconds: { type: integer, minimum: 1, maximum: 31622400, description: "An interval, which counts from `startAt`, or else from the Unix epoch." }
-        startAt: { type: string, format: date-time, description: "No tick is earlier. It must be in the years 1970 to 2999, like `endAt`." }
-        endAt: { type: string, format: date-time, description: Every tick is earlier. It must be later than `startAt`. }
-        missed: { type: string, enum: [latest, all, skip], description: Which ticks are sent if they are more than a minute late. The default is `latest`. }
-        queue: { $ref: "#/components/schemas/Name" }
-        topic: { $ref: "#/components/schemas/TopicName" }
-        payload: { type: string, description: The payload as text. }
-        payloadBase64: { type: string, contentEncoding: base64, description: The payload as padded base64. }
-        attributes: { $ref: "#/components/schemas/Attributes" }
-        group: { $ref: "#/components/schemas/Group" }
-        tenant: { $ref: "#/components/schemas/TenantName" }
-        priority: { $ref: "#/components/schemas/Priority" }
-        delaySeconds: { type: integer, minimum: 0, maximum: 604800 }
+        everySeconds: { type: integer, minimum: 1, maximum: 31622400, description: "Instead of `cron`, an interval of up to 366 days, which counts from `startAt`, or else from the Unix epoch." }
+        startAt: { type: string, format: date-time, description: "An RFC 3339 time in the years 1970 to 2999. Ticks are at or after the start, and before the end." }
+        endAt: { type: string, format: date-time, description: "An RFC 3339 time in the years 1970 to 2999. Ticks are at or after the start, and before the end." }
+        missed: { type: string, enum: [latest, all, skip], description: "Which ticks are sent if they are more than a minute late, by default the latest." }
+        queue: { $ref: "#/components/schemas/Name", description: "The one target, which need not exist yet." }
+        topic: { $ref: "#/components/schemas/TopicName", description: "The one target, which need not exist yet." }
+        payload: { type: string, description: "As in a [batch](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/http-batches.md#send-a-batch). The payload and up to 30 attributes may have 32 KiB together." }
+        payloadBase64: { type: string, contentEncoding: base64, description: "As in a [batch](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/http-batches.md#send-a-batch). The payload and up to 30 attributes may have 32 KiB together." }
+        attributes: { $ref: "#/components/schemas/Attributes", description: "As in a [batch](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/http-batches.md#send-a-batch). The payload and up to 30 attributes may have 32 KiB together." }
+        group: { $ref: "#/components/schemas/Group", description: "As in a [batch](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/http-batches.md#send-a-batch). The payload and up to 30 attributes may have 32 KiB together." }
+        tenant: { $ref: "#/components/schemas/TenantName", description: "As in a [batch](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/http-batches.md#send-a-batch). The payload and up to 30 attributes may have 32 KiB together." }
+        priority: { $ref: "#/components/schemas/Priority", description: "As in a [batch](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/http-batches.md#send-a-batch). The payload and up to 30 attributes may have 32 KiB together." }
+        delaySeconds: { type: integer, minimum: 0, maximum: 604800, description: "As in a [batch](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/http-batches.md#send-a-batch). The payload and up to 30 attributes may have 32 KiB together." }
     Schedule:
       description: Only a key with the scope `peek`, `schedule` or `admin` gets the payload and the attributes.
       type: object

@@ -3404,7 +3404,7 @@ components:
       type: string
       enum: [delayed, visible, pending, failed, unavailable]
     Attributes:
-      description: Immutable metadata of a message. Names are case-sensitive and have 1 to 256 characters.
+      description: Named strings that are stored with a message. Names are case-sensitive and have 1 to 256 characters.
       type: object
       maxProperties: 32
       additionalProperties: { type: string }
@@ -4093,7 +4093,7 @@ components:
         topic: { $ref: "#/components/schemas/TopicName", description: "The one target, which need not exist yet." }
         payload: { type: string, description: "As in a [batch](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/http-batches.md#send-a-batch). The payload and up to 30 attributes may have 32 KiB together." }
         payloadBase64: { type: string, contentEncoding: base64, description: "As in a [batch](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/http-batches.md#send-a-batch). The payload and up to 30 attributes may have 32 KiB together." }
-        attributes: { $ref: "#/components/schemas/Attributes", description: "As in a [batch](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/http-batches.md#send-a-batch). The payload and up to 30 attributes may have 32 KiB together." }
+        attributes: { $ref: "#/components/schemas/Attributes" }
         group: { $ref: "#/components/schemas/Group", description: "As in a [batch](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/http-batches.md#send-a-batch). The payload and up to 30 attributes may have 32 KiB together." }
         tenant: { $ref: "#/components/schemas/TenantName", description: "As in a [batch](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/http-batches.md#send-a-batch). The payload and up to 30 attributes may have 32 KiB together." }
         priority: { $ref: "#/components/schemas/Priority", description: "As in a [batch](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/http-batches.md#send-a-batch). The payload and up to 30 attributes may have 32 KiB together." }
@@ -4145,7 +4145,7 @@ components:
         dedupHash: { type: string, pattern: "^[0-9A-Fa-f]{32}$", description: "The deduplication key, or its digest. A second item with the same key gets 200." }
         delaySeconds: { type: integer, minimum: 0, maximum: 604800, description: "As in a [single send](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/http-messages.md#send)." }
         traceparent: { type: string, description: "The W3C trace context. The default is the request's." }
-        attributes: { $ref: "#/components/schemas/Attributes", description: "As in a [single send](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/http-messages.md#send)." }
+        attributes: { $ref: "#/components/schemas/Attributes" }
         group: { $ref: "#/components/schemas/Group", description: "As in a [single send](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/http-messages.md#send)." }
         tenant: { $ref: "#/components/schemas/TenantName", description: "As in a [single send](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/http-messages.md#send)." }
         priority: { $ref: "#/components/schemas/Priority", description: "As in a [single send](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/http-messages.md#send)." }

@@ -1,6 +1,7 @@
 package fsm_test
 
 import (
+	"math/rand/v2"
 	"slices"
 	"strconv"
 	"testing"
@@ -46,12 +47,47 @@ func TestAPurgeCountsWhatAReceiveDiscardsAndSparesLaterMessages(t *testing.T) {
 }
 
 func TestAReceiveDiscardsABoundedNumber(t *testing.T) {
-	r := tenantRig(t, 0, slices.Repeat([]string{"gone"}, 10_001)...)
+	r := tenantRig(t, 0, slices.Repeat([]string{"gone"}, 1_001)...)
 	r.ok(purgeOf("gone"))
 	r.want(fsm.CodeEmpty, recv("q"))
 	if left := r.stats("q").Total; left != 1 {
 		t.Errorf("%d messages are left", left)
 	}
+}
+
+// However large the purged backlogs are, the other tenants get all that they would get without them.
+func TestALargePurgeHoldsUpNoOtherTenant(t *testing.T) {
+	for seed := range uint64(8) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		purged := []string{"gone", "left", "quit"}[:1+random.IntN(3)]
+		var kept []string
+		for range 12 {
+			kept = append(kept, []string{"a", "b", ""}[random.IntN(3)])
+		}
+		r := tenantRig(t, 0, slices.Concat(slices.Repeat(purged, 14_000/len(purged)), kept)...)
+		for _, tenant := range purged {
+			r.ok(purgeOf(tenant))
+		}
+		var got []string
+		for range kept {
+			got = append(got, r.ok(recv("q")).Envelope.Tenant())
+		}
+		r.want(fsm.CodeEmpty, recv("q"))
+		slices.Sort(got)
+		slices.Sort(kept)
+		if !slices.Equal(got, kept) {
+			t.Errorf("seed %d: the receives served %q, want %q", seed, got, kept)
+		}
+	}
+}
+
+func TestALargePurgeHoldsUpNoOtherQueue(t *testing.T) {
+	r := tenantRig(t, 0, slices.Repeat([]string{"gone"}, 11_000)...)
+	r.create("other", nil)
+	r.ok(fsm.Command{Op: fsm.OpSend, Queue: "other"})
+	r.ok(purgeOf("gone"))
+	r.ok(sendAs("kept"))
+	r.batch([]fsm.Command{recv("q"), recv("other")}) // Each must succeed.
 }
 
 func TestAPurgeForAllTenantsNeverPassesAMove(t *testing.T) {

@@ -70,6 +70,7 @@ func (m *Machine) grant(sp *spool, c *Command, all []Delivery, count int) ([]Del
 	}
 	all = q.deliver(all, c, &response{
 		nowMs: m.nowMs, count: count, forever: m.retriesForever(q, c), described: !m.omitsDeliveries, work: m.workOfReceive(),
+		discards: &m.purgeWork,
 	})
 	if len(all) > 0 && c.ReceiveKey != (Fingerprint{}) {
 		m.recordGrant(q, c.ReceiveKey, all)
@@ -98,6 +99,7 @@ type response struct {
 	forever   bool // whether its leases have unlimited retries
 	described bool // whether its deliveries have more than their ids
 	work      *int // what is left of [receiveWork]
+	discards  *int // what is left of [purgeWork]
 
 	// [queue.open] sets these fields.
 	untilMs    int64 // the deadline of its leases, or 0 for none
@@ -141,8 +143,17 @@ func (q *queue) deliver(all []Delivery, c *Command, r *response) []Delivery {
 		}
 		q.chooseNext(&next, c, r, len(all)+1 == r.count)
 
-		limit, passedOver := q.screen(&next, r)
-		if passedOver {
+		if next.found && q.isPurged(next.number, next.x) {
+			if *r.discards == 0 {
+				break
+			}
+			*r.discards--
+			q.discardIfPurged(next.number, next.x, r.nowMs)
+			next = choice{} // No run of its group follows.
+			continue
+		}
+		limit, postponed := q.isolate(&next, r)
+		if postponed {
 			if *r.work--; *r.work <= 0 {
 				break
 			}
@@ -210,21 +221,17 @@ func (q *queue) chooseNext(next *choice, c *Command, r *response, last bool) {
 	if next.run = 0; r.takesTurns {
 		next.number, next.why, next.found = q.nextInTurn(r.nowMs, r.wary, last)
 		next.x, _ = q.messages.get(next.number)
+		if *r.discards == 0 && next.found && q.isPurged(next.number, next.x) {
+			next.number, next.found = q.nextBesidePurges(r.nowMs)
+			next.x, _ = q.messages.get(next.number)
+			next.why = byPurge
+		}
 	} else {
 		next.number, next.x, next.found = q.nextVisible(r.nowMs, r.work)
 	}
 	if next.found && q.prioritized > 0 {
 		next.number, next.x = q.mostUrgent(next.number, next.x, r.nowMs)
 	}
-}
-
-// screen passes over next if it is purged, and otherwise leaves the decision to [queue.isolate].
-func (q *queue) screen(next *choice, r *response) (limit int, passedOver bool) {
-	discarded := next.found && q.discardIfPurged(next.number, next.x, r.nowMs)
-	if discarded {
-		return 0, true
-	}
-	return q.isolate(next, r)
 }
 
 // isolate decides whether next is a suspect that must go alone. It returns the most messages in a response that

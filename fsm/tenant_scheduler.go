@@ -26,6 +26,7 @@ const (
 	byGroup   grounds = iota // The lease continues a run of one ordered group.
 	byService                // The tenant has had the least service.
 	byWait                   // The tenant has waited longest.
+	byPurge                  // The tenant whose turn it is has only purged messages to offer; see [queue.nextBesidePurges].
 )
 
 // nextInTurn returns the next message of the tenant that gets the next lease. It takes the place of

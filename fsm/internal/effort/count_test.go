@@ -17,7 +17,7 @@ import (
 )
 
 // smallLimits replaces the constants that bound the work of one log entry. Each must stay below smallBacklog.
-var smallLimits = map[string]int{"sweepBase": 16, "receiveWork": 100, "catchUpWork": 100, "maxLooks": 100, "releaseStep": 100}
+var smallLimits = map[string]int{"sweepBase": 16, "receiveWork": 100, "purgeWork": 100, "catchUpWork": 100, "maxLooks": 100, "releaseStep": 100}
 
 const countingVariable = "SPOOLRAFT_COUNTS_STEPS"
 

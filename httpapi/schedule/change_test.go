@@ -29,7 +29,7 @@ func TestEveryDueTickIsSentOrCounted(t *testing.T) {
 		r, random := newRig(t), rand.New(rand.NewPCG(seed, 0))
 		keepsAll := seed%3 == 0
 		var d Definition
-		var exists, paused, queueMissing bool
+		var exists, paused, queueMissing, endWasBackdated bool
 		var due []int64
 		dropped := 0
 		elect := func() {
@@ -59,6 +59,7 @@ func TestEveryDueTickIsSentOrCounted(t *testing.T) {
 				}
 				if random.IntN(3) == 0 {
 					d.EndAt = moment(r.elapsed + random.Int64N(300) - 50)
+					endWasBackdated = endWasBackdated || !d.EndAt.After(moment(r.elapsed))
 				}
 				r.put("s", d)
 				exists = true
@@ -98,7 +99,8 @@ func TestEveryDueTickIsSentOrCounted(t *testing.T) {
 				t.Fatalf("seed %d: the tick %d was not due, or is out of order", seed, tick)
 			}
 		}
-		if len(r.stored)+dropped != len(due) || keepsAll && dropped > 0 {
+		mayDrop := !keepsAll || endWasBackdated
+		if len(r.stored)+dropped != len(due) || dropped > 0 && !mayDrop {
 			t.Fatalf("seed %d: of %d due ticks, %d were sent and %d dropped", seed, len(due), len(r.stored), dropped)
 		}
 	}
@@ -134,6 +136,56 @@ func TestOnlyARecentStartTicksAtOnce(t *testing.T) {
 		r.put("s", d)
 		r.at(late, want...)
 		r.at(1000, 1000)
+	}
+}
+
+func TestANewStartTicksLikeThatOfANewSchedule(t *testing.T) {
+	r, d := newRig(t), every(1000)
+	d.StartAt = moment(0)
+	r.put("s", d)
+	r.at(0, 0)
+	r.elapsed = 330
+	d.StartAt = moment(300)
+	r.put("s", d)
+	r.at(330, 300)
+	r.put("s", d) // a retry
+	r.at(1299)
+	r.at(1300, 1300)
+}
+
+func TestABackdatedEndDropsTheTicksThatItExcludes(t *testing.T) {
+	r, d := newRig(t), every(10)
+	r.put("s", d)
+	r.elapsed = 45
+	d.EndAt = moment(30)
+	r.put("s", d)
+	r.at(45, 10, 20)
+	if dropped := r.get().DroppedCount; dropped != 2 {
+		t.Errorf("%d ticks count as dropped", dropped)
+	}
+}
+
+func TestCorrectingTheZoneOfANewScheduleIsLikeCreatingItThere(t *testing.T) {
+	zones := []string{"UTC", "America/New_York", "Asia/Tokyo", "America/Los_Angeles"}
+	for seed := range uint64(200) {
+		random := rand.New(rand.NewPCG(seed, 2))
+		corrected, direct := newRig(t), newRig(t)
+		corrected.elapsed = 1800 + 3600*random.Int64N(24)
+		direct.elapsed = corrected.elapsed
+		d := Definition{Timing: Timing{Cron: fmt.Sprintf("0 %d * * *", random.IntN(24))}, Missed: "all", Queue: "q"}
+		for range 3 {
+			d.TimeZone = zones[random.IntN(len(zones))]
+			corrected.put("s", d)
+			corrected.elapsed++
+		}
+		direct.put("s", d)
+		for _, r := range []*rig{corrected, direct} {
+			r.elapsed += 2 * day
+			r.work()
+		}
+		if len(direct.stored) != 2 || !slices.Equal(corrected.stored, direct.stored) {
+			t.Fatalf("seed %d: the ticks are %v, want %v", seed, corrected.stored, direct.stored)
+		}
 	}
 }
 

@@ -85,8 +85,10 @@ type document struct {
 	Paused bool `json:"paused,omitempty"`
 	// SinceMs is when the current timing began to apply. A stored 0 stands for the time at which the document was stored.
 	SinceMs int64 `json:"sinceMs,omitempty"`
-	// RanThrough ends the local times that had passed in the schedule's former zone.
+	// RanThrough is when the schedule's zone has the local time of the last tick that was due in its former zone.
 	RanThrough int64 `json:"ranThrough,omitempty"`
+	// RunningSince is when the schedule was created, resumed or retimed, if only its zone has changed since then.
+	RunningSince int64 `json:"runningSince,omitempty"`
 	// Owed lists the ticks that were due and unsent at SinceMs, oldest first. They may have been sent since.
 	Owed []int64 `json:"owed,omitempty"`
 

@@ -87,7 +87,10 @@ func TestALargePurgeHoldsUpNoOtherQueue(t *testing.T) {
 	r.ok(fsm.Command{Op: fsm.OpSend, Queue: "other"})
 	r.ok(purgeOf("gone"))
 	r.ok(sendAs("kept"))
-	r.batch([]fsm.Command{recv("q"), recv("other")}) // Each must succeed.
+	first, second := recv("q"), recv("other")
+	first.Spool = fsm.DefaultSpool
+	second.Spool = fsm.DefaultSpool
+	r.batch([]fsm.Command{first, second}) // Both must succeed.
 }
 
 func TestAPurgeForAllTenantsNeverPassesAMove(t *testing.T) {

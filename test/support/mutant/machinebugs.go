@@ -61,7 +61,7 @@ var MachineBugs = []Bug{
 	{Name: "recovery-saves-only-the-head", Test: "TestARestartOfRetentionCoversTheGroup", Says: "received", Edits: []Edit{{"fsm/message_retention_restart.go", "group == nil ||", enabled}}},
 	{Name: "job-takes-a-later-change", Test: auditor, Says: "uncounted message", Edits: []Edit{{"fsm/job.go", "x.change > j.AsOf.Changes", disabled}}},
 	{Name: "job-ignores-the-readers-clock", Test: auditor, Says: "uncounted message", Edits: []Edit{{"fsm/job.go", "j.State != StateDelayed ||", enabled}}},
-	{Name: "purged-message-delivered", Test: purges, Says: "failed after", Edits: []Edit{{"fsm/receive.go", "if next.found && q.isPurged(next.number, next.x) {", "if !BUG && next.found && q.isPurged(next.number, next.x) {"}}},
+	{Name: "purged-message-delivered", Test: purges, Says: "failed after", Edits: []Edit{{"fsm/receive.go", "\tif next.found && q.isPurged(next.number, next.x)", "OLD && !BUG"}}},
 	{Name: "purged-lease-replayed", Test: purges, Says: "failed after", Edits: []Edit{{"fsm/receive.go", "m.discardPurgedLeases(sp, q, c.ReceiveKey)", unless}}},
 	{Name: "purged-message-settled", Test: purges, Says: "failed after", Edits: []Edit{{"fsm/settle.go", "ok && q.discardIfPurged(c.Token.Message, x, m.nowMs)", "!BUG && OLD"}}},
 	{Name: "move-passes-a-purge", Test: purges, Says: "failed after", Edits: []Edit{{"fsm/job_work.go", "len(q.jobs.purges) > 0", disabled}}},

@@ -41,6 +41,8 @@ def test_schedules_are_listed_by_tenant_and_prefix(spool: Spool) -> None:
         client.put_schedule(name, cron="@yearly", queue="q", tenant=tenant)
     assert [s["name"] for s in client.list_schedules(tenant="acme")] == ["a-1", "b-1"]
     assert [s["name"] for s in client.list_schedules(prefix="a-")] == ["a-1", "a-2"]
+    with pytest.raises(ValueError, match="prefix must not be empty"):
+        client.list_schedules(prefix="")
     with pytest.raises(ValueError, match="tenant"):
         client.list_schedules(tenant=None)  # type: ignore[arg-type]
 

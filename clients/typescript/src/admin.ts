@@ -419,8 +419,9 @@ export class Admin<P extends object> {
     checkOptions(options, "prefix", "tenant", "signal");
     const { prefix, tenant, signal } = options;
     if ("tenant" in options) checkText("tenant", tenant); // An unset variable must not select every tenant's schedules.
+    if ("prefix" in options) checkText("prefix", prefix);
     const path = prefix || tenant ? "find-schedules" : "schedules";
-    return this.list(`${this.requests.spool}/${path}`, { prefix: prefix || undefined, tenant }, { signal });
+    return this.list(`${this.requests.spool}/${path}`, { prefix, tenant }, { signal });
   }
 
   /** Stops a schedule until it is resumed. It stores no message after this has resolved. */

@@ -202,6 +202,7 @@ test("schedules", async (t) => {
   assert.deepEqual(once.nextTicks, [period.startAt.toISOString()]);
   assert.deepEqual(await client.listSchedules({ tenant: "acme" }), [once]);
   assert.deepEqual(await client.listSchedules({ prefix: "on" }), [once]);
+  await assert.rejects(client.listSchedules({ prefix: undefined }), /prefix/);
   await assert.rejects(client.listSchedules({ tenant: undefined }), /tenant/);
   await client.deleteSchedule("once");
   await client.deleteSchedule("often");

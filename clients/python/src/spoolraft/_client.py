@@ -37,6 +37,7 @@ ABANDON_FOR = 1.0  # limits the cleanup after an interrupted receive
 MAX_JOB_PAUSE = 1.0  # between two looks at a running job
 
 _EVERY_TENANT = "every tenant"  # no tenant's name has a space
+_EVERY_NAME = "every name"  # nor does a schedule's
 
 
 class Client:
@@ -377,13 +378,16 @@ class Client:
         return self._call(self._requests.schedule(name), _end(timeout))
 
     def list_schedules(
-        self, *, prefix: str | None = None, tenant: str = _EVERY_TENANT, timeout: float | None = None
+        self, *, prefix: str = _EVERY_NAME, tenant: str = _EVERY_TENANT, timeout: float | None = None
     ) -> list[dict[str, Any]]:
         """Returns the schedules by name: all, or those whose names have a `prefix`, or those of a `tenant`."""
         if not tenant:  # an unset variable must not select every tenant's schedules
             raise ValueError("tenant must not be empty or None: omit it to list the schedules of all tenants")
+        if not prefix:
+            raise ValueError("prefix must not be empty or None: omit it to list the schedules with any name")
+        beginning = None if prefix is _EVERY_NAME else prefix
         selected = None if tenant is _EVERY_TENANT else tenant
-        return self._list(lambda after: self._requests.schedules(prefix, selected, after), _end(timeout))
+        return self._list(lambda after: self._requests.schedules(beginning, selected, after), _end(timeout))
 
     def pause_schedule(self, name: str, *, timeout: float | None = None) -> dict[str, Any]:
         """Stops a schedule until it is resumed. It stores no message after this has returned."""

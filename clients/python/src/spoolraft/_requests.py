@@ -105,7 +105,7 @@ class Requests:
         return Request("PUT", self._schedule(name), _read_schedule, headers=JSON_HEADERS, body=body)
 
     def schedules(self, prefix: str | None, tenant: str | None, after: str | None) -> Request[Page]:
-        query = {"prefix": prefix or None, "tenant": tenant, "limit": MAX_PAGE, "after": after}
+        query = {"prefix": prefix, "tenant": tenant, "limit": MAX_PAGE, "after": after}
         path = "find-schedules" if prefix or tenant else "schedules"
         return Request("GET", f"{self._spool}/{path}", _read_page, query)
 

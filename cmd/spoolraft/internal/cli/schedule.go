@@ -189,23 +189,26 @@ func scheduleDeleteCommand() *cobra.Command {
 		case len(args) == 1 && !c.Flags().Changed("tenant"):
 			return api.DeleteSchedule(c.Context(), args[0])
 		case len(args) == 0 && tenant != "":
-			return deleteSchedulesOf(c.Context(), api, tenant)
+			deleted, err := deleteSchedulesOf(c.Context(), api, tenant)
+			term.Notef(c.ErrOrStderr(), "schedules deleted for the tenant %s: %d", tenant, deleted)
+			return err
 		}
 		return exit.Usagef("give either a schedule, or --tenant with a name")
 	})
 }
 
 // deleteSchedulesOf returns once the tenant has no schedule left.
-func deleteSchedulesOf(ctx context.Context, api *client.Client, tenant string) error {
+func deleteSchedulesOf(ctx context.Context, api *client.Client, tenant string) (deleted int, err error) {
 	for {
 		page, err := api.FindSchedules(ctx, client.ScheduleFilter{Tenant: tenant}, client.List{})
 		if err != nil || len(page.Items) == 0 {
-			return err
+			return deleted, err
 		}
 		for _, s := range page.Items {
 			if err := api.DeleteSchedule(ctx, s.Name); err != nil && !errors.Is(err, client.ScheduleNotFound) {
-				return err
+				return deleted, err
 			}
+			deleted++
 		}
 	}
 }

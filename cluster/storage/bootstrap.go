@@ -63,16 +63,17 @@ func RequestBootstrap(ctx context.Context, dir string) (clusterID string, err er
 			}
 		}
 		if !sleep.For(ctx, 100*time.Millisecond) {
-			return "", whyNoCluster(dir, started, id.Unstarted)
+			return "", whyNoCluster(dir, id)
 		}
 	}
 }
 
-func whyNoCluster(dir string, started, restored bool) error {
+// whyNoCluster explains a timeout. The identity is nil if no node has started.
+func whyNoCluster(dir string, id *Identity) error {
 	switch {
-	case !started:
+	case id == nil:
 		return fmt.Errorf("no node has started on %s", dir)
-	case restored:
+	case id.Unstarted:
 		return errors.New("check that this restored node is running, and that no node of another cluster is. The node's log names them")
 	}
 	return errors.New("check that exactly --expect nodes are running and reach each other. The node's log says what it waited for")

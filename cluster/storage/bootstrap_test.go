@@ -1,9 +1,19 @@
 package storage
 
 import (
+	"context"
 	"path/filepath"
+	"strings"
 	"testing"
 )
+
+func TestABootstrapRequestSaysThatNoNodeHasStarted(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, err := RequestBootstrap(ctx, t.TempDir()); err == nil || !strings.Contains(err.Error(), "no node has started") {
+		t.Errorf("got %v", err)
+	}
+}
 
 func TestABootstrapRequestEndsWithItsProcess(t *testing.T) {
 	s := &Directory{dir: t.TempDir()}

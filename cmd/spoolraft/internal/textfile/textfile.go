@@ -13,7 +13,6 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 )
 
 // Error is a mistake at a position in a file.
@@ -137,17 +136,27 @@ func hasUTF16Mark(data []byte) bool {
 	return bytes.HasPrefix(data, []byte("\xff\xfe")) || bytes.HasPrefix(data, []byte("\xfe\xff"))
 }
 
-// fromUTF16 decodes a text that begins with a byte-order mark. The library reports no damage, so this function does.
+// fromUTF16 decodes a text that begins with a byte-order mark. The library replaces damaged characters without an
+// error, so this function encodes the result again and compares.
 func fromUTF16(file string, data []byte) ([]byte, error) {
 	const cause = "the file starts as UTF-16 but is truncated or continues in another encoding; save it as UTF-8"
-	decoded, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), data)
+	encoding := unicode.UTF16(unicode.Endianness(data[0] == 0xff), unicode.ExpectBOM)
+	decoded, _ := encoding.NewDecoder().Bytes(data)
 	text := Text{file, decoded}
-	if at := bytes.Index(decoded, []byte("\ufffd")); at >= 0 {
-		return nil, text.ErrorAt(at, cause)
-	}
-	// Lines that were appended in UTF-8 would become East Asian characters.
-	if tail := data[bytes.LastIndexByte(data, 0)+1:]; len(tail) > 1 && bytes.HasSuffix(tail, lineFeed) {
+	if endsWithUTF8Lines(data) {
 		return nil, text.ErrorAt(bytes.LastIndexByte(decoded, '\n')+1, cause)
 	}
-	return decoded, err
+	if again, _ := encoding.NewEncoder().Bytes(decoded); !bytes.Equal(again, data) {
+		return nil, text.ErrorAt(bytes.LastIndex(decoded, []byte("\ufffd")), cause)
+	}
+	return decoded, nil
+}
+
+// endsWithUTF8Lines reports whether lines were appended to UTF-16 in UTF-8. They would become East Asian characters.
+func endsWithUTF8Lines(data []byte) bool {
+	lastZero := bytes.LastIndexByte(data, 0)
+	before, rest := data[:max(lastZero, 0)], data[lastZero+1:]
+	followsLine := bytes.HasSuffix(before, lineFeed) || bytes.HasPrefix(rest, lineFeed)
+	isLines := len(rest) > 1 && bytes.HasSuffix(rest, lineFeed) && utf8.Valid(rest)
+	return followsLine && isLines
 }

@@ -37,6 +37,8 @@ func TestEncodings(t *testing.T) {
 		"UTF-16BE":                {data: "\xfe\xff\x00\xe4\x00\n\x00b\x00\n", want: clean},
 		"UTF-16LE without a mark": {data: "a\x00\n\x00", fault: "f, line 1, column 2: found a NUL byte"},
 		"UTF-16BE without a mark": {data: "\x00a\x00\n", fault: "f, line 1, column 1: found a NUL byte"},
+		"a replacement character": {data: "\xff\xfe\xfd\xff\n\x00", want: "\ufffd\n"},
+		"only a mark":             {data: "\xff\xfe"},
 		"surrogate pair":          {data: "\xff\xfe\x3d\xd8\x00\xde\n\x00", want: "😀\n"},
 		"Windows-1252":            {data: "a\nüB\xe4r\n", fault: "f, line 2, column 3: byte 0xE4 is not valid UTF-8"},
 		"UTF-16 after UTF-8":      {data: "a\r\nb\x00\r\x00\n\x00", fault: "f, line 2, column 2: found a NUL byte"},
@@ -87,6 +89,14 @@ func TestPastedYAML(t *testing.T) {
 	} {
 		if _, err := (Text{"f", []byte(data)}).Settings(); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%q: got %v, want %s", data, err, want)
+		}
+	}
+}
+
+func TestUTF16MayEndWithTheByteOfALineFeed(t *testing.T) {
+	for data, want := range map[string]string{"\xfe\xff\x00\n\x4e\xe5\x4e\x0a": "\n以上", "\xfe\xff\x00a\x4e\x0a": "a上", "\xff\xfe\n\x00\xa8\x0a": "\nન"} {
+		if text, err := decode("f", []byte(data)); string(text.Data) != want {
+			t.Errorf("got %q and %v, want %q", text.Data, err, want)
 		}
 	}
 }

@@ -59,8 +59,14 @@ func (p *parser) members(at string, raw []byte, read func(name, at string, raw [
 		p.fail(at, "must be a JSON object")
 		return nil
 	}
-	if !jsonscan.Valid(object) {
+	r := jsonscan.Open(object)
+	defer r.Close()
+	if r.Next() == "" {
 		p.fail(at, "is not valid JSON")
+		return nil
+	}
+	if !r.Ended() {
+		p.fail(at, "has text after its closing brace")
 		return nil
 	}
 	seen := map[string]bool{}

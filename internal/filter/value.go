@@ -131,11 +131,10 @@ func (v value) anyElement(test func(value) bool) bool {
 		if r.Take(']') {
 			continue
 		}
-		element := r.Next()
-		if element == "" {
+		if r.StackDepth() == 0 {
 			return false
 		}
-		if test(valueOf(element)) {
+		if test(valueOf(r.Next())) {
 			return true
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json/jsontext"
 	jsonv2 "encoding/json/v2"
+	"io"
 	"iter"
 	"strings"
 	"sync"
@@ -16,6 +17,7 @@ import (
 type Reader struct {
 	jsontext.Decoder
 	text   string
+	failed bool         // whether it has met a syntax error, after which it reads nothing
 	buffer bytes.Buffer // The decoder reads a buffer in place, and does not write to it.
 }
 
@@ -36,6 +38,7 @@ func (r *Reader) Close() {
 
 func (r *Reader) start(text string) {
 	r.text = text
+	r.failed = false
 	r.buffer = *bytes.NewBuffer(bytesOf(text))
 	r.Reset(&r.buffer, lenient)
 }
@@ -44,22 +47,56 @@ var lenient = jsonv2.JoinOptions(jsontext.AllowDuplicateNames(true), jsontext.Al
 
 // Take consumes the next token if it is the given bracket, and reports whether it was.
 func (r *Reader) Take(bracket jsontext.Kind) bool {
-	if r.PeekKind() != bracket {
+	if r.failed || r.PeekKind() != bracket {
 		return false
 	}
 	_, err := r.ReadToken()
-	return err == nil
+	r.failed = err != nil
+	return !r.failed
 }
 
-// Next returns the JSON of the next name or value. It returns "" at the end of an object or an array, and where the text
-// is not valid JSON.
+// More reports whether the current object or array continues.
+func (r *Reader) More() bool {
+	kind := r.PeekKind()
+	return !r.failed && kind != '}' && kind != ']'
+}
+
+// Next returns the JSON of the next name or value, or "" if there is none.
 func (r *Reader) Next() string {
-	if kind := r.PeekKind(); kind == '}' || kind == ']' {
+	if r.failed {
 		return ""
 	}
-	value, _ := r.ReadValue()
+	value, err := r.ReadValue()
+	r.failed = err != nil
 	end := int(r.InputOffset())
 	return r.text[end-len(value) : end]
+}
+
+// Since returns the value that the reader has consumed since it was at an offset.
+func (r *Reader) Since(offset int64) string {
+	return strings.TrimLeft(r.text[offset:r.InputOffset()], ",: \t\r\n")
+}
+
+// Ended reports whether the reader has consumed a whole text that is valid JSON.
+func (r *Reader) Ended() bool {
+	_, err := r.ReadToken()
+	return !r.failed && err == io.EOF
+}
+
+// Members yields the JSON of each name and value of the next value, and nothing unless that is an object. It consumes
+// the whole value, even if the loop ends early.
+func (r *Reader) Members(yield func(name, value string) bool) {
+	if !r.Take('{') {
+		r.Next()
+		return
+	}
+	for wanted := true; r.More(); {
+		name := r.Next()
+		if value := r.Next(); wanted && !r.failed {
+			wanted = yield(name, value)
+		}
+	}
+	r.failed = !r.Take('}')
 }
 
 // Valid reports whether a text is one JSON value.
@@ -76,13 +113,8 @@ func Members(object string) iter.Seq2[string, string] {
 	return func(yield func(name, value string) bool) {
 		r := Open(object)
 		defer r.Close()
-		if !r.Take('{') {
-			return
-		}
-		for name := r.Next(); name != ""; name = r.Next() {
-			if !yield(name, r.Next()) {
-				return
-			}
+		if Kind(object) == '{' {
+			r.Members(yield)
 		}
 	}
 }
@@ -95,8 +127,8 @@ func Elements(array string) iter.Seq[string] {
 		if !r.Take('[') {
 			return
 		}
-		for element := r.Next(); element != ""; element = r.Next() {
-			if !yield(element) {
+		for r.More() {
+			if !yield(r.Next()) {
 				return
 			}
 		}
@@ -107,7 +139,7 @@ func Elements(array string) iter.Seq[string] {
 // invalid UTF-8 or half of a surrogate pair, because such text could not be returned to a client
 // unchanged.
 func Text(value string) (text string, ok bool) {
-	if value[0] != '"' {
+	if !strings.HasPrefix(value, `"`) {
 		return "", false
 	}
 	if !strings.Contains(value, `\`) { // Most strings need no copy.

@@ -5,7 +5,6 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"errors"
-	"io"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -23,69 +22,64 @@ func (jsonEncoding) MediaType() string { return JSONType }
 
 var payloadEncoding = base64.StdEncoding.Strict()
 
-// jsonItems returns the raw JSON of each item in a body.
-func jsonItems(body string) ([]string, error) {
+// eachJSONItem calls read at the start of each item in a body, and read must consume that item.
+func eachJSONItem(body string, read func(*jsonscan.Reader)) error {
 	body = input.TrimByteOrderMark(body)
-	items, err := readItems(body)
-	if err != nil {
-		return nil, cmp.Or(input.CheckJSON(body), err) // A syntax error explains any other.
-	}
-	return items, nil
-}
-
-// readItems checks the syntax of a body in the same pass that finds its items.
-func readItems(body string) ([]string, error) {
 	r := jsonscan.Open(body)
 	defer r.Close()
-	if !r.Take('{') {
-		return nil, input.Errorf("The body must be a JSON object with the field items")
+	if err := readItems(r, read); err != nil {
+		return cmp.Or(input.CheckJSON(body), err) // A syntax error explains any other.
 	}
-	var items []string
-	given := false
-	for quoted := r.Next(); quoted != ""; quoted = r.Next() {
-		name, _ := jsonscan.Text(quoted)
-		if name != "items" {
-			return nil, input.UnknownField(name)
-		}
-		if given {
-			return nil, input.Errorf("The field items is given more than once")
-		}
-		given = true
-		if !r.Take('[') {
-			return nil, input.Errorf("The field items must be an array")
-		}
-		for item := r.Next(); item != ""; item = r.Next() {
-			if len(items) == MaxItems {
-				return nil, errItemCount
-			}
-			items = append(items, item)
-		}
-		if !r.Take(']') {
-			return nil, input.NotJSON(body)
-		}
+	if !r.Take('}') || !r.Ended() {
+		return input.NotJSON(body)
 	}
-	if !r.Take('}') {
-		return nil, input.NotJSON(body)
-	}
-	if _, err := r.ReadToken(); err != io.EOF {
-		return nil, input.NotJSON(body)
-	}
-	if len(items) == 0 {
-		return nil, errItemCount
-	}
-	return items, nil
+	return nil
 }
 
+func readItems(r *jsonscan.Reader, read func(*jsonscan.Reader)) error {
+	if !r.Take('{') {
+		return input.Errorf("The body must be a JSON object with the field items")
+	}
+	count := 0
+	for given := false; r.More(); given = true {
+		name, _ := jsonscan.Text(r.Next())
+		if name != "items" {
+			return input.UnknownField(name)
+		}
+		if given {
+			return input.Errorf("The field items is given more than once")
+		}
+		if !r.Take('[') {
+			return input.Errorf("The field items must be an array")
+		}
+		for ; r.More(); count++ {
+			if count == MaxItems {
+				return errItemCount
+			}
+			read(r)
+		}
+		r.Take(']')
+	}
+	if count == 0 {
+		return errItemCount
+	}
+	return nil
+}
+
+// guessItems returns a capacity for the items of a body, from a text that each of them usually has once.
+func guessItems(body, inEach string) int { return min(strings.Count(body, inEach), MaxItems) }
+
 func (jsonEncoding) DecodeSends(body string) ([]Send, error) {
-	texts, err := jsonItems(body)
+	items := make([]Send, 0, guessItems(body, `"payload`))
+	err := eachJSONItem(body, func(r *jsonscan.Reader) {
+		items = append(items, Send{})
+		item, start := &items[len(items)-1], r.InputOffset()
+		if err := item.readJSON(r); err != nil {
+			*item = Send{GroupKey: groupKeyOfJSON(r.Since(start)), Err: err}
+		}
+	})
 	if err != nil {
 		return nil, err
-	}
-	items := make([]Send, len(texts))
-	for i, text := range texts {
-		if err := items[i].readJSON(text); err != nil {
-			items[i] = Send{GroupKey: groupKeyOfJSON(text), Err: err}
-		}
 	}
 	return items, nil
 }
@@ -95,7 +89,9 @@ func CheckSend(item []byte) error {
 	if !json.Valid(item) {
 		return errors.New("the item is not valid JSON")
 	}
-	return new(Send).readJSON(input.AsString(item))
+	r := jsonscan.Open(input.AsString(item))
+	defer r.Close()
+	return new(Send).readJSON(r)
 }
 
 // groupKeyOfJSON returns the [fsm.GroupKey] of an item that failed validation.
@@ -115,11 +111,11 @@ func groupKeyOfJSON(item string) string {
 
 var sendFields = []string{"payload", "payloadBase64", "dedupString", "dedupHash", "delaySeconds", "traceparent", "attributes", "group", "tenant", "deliverAt", "priority", "provenance"}
 
-func (item *Send) readJSON(text string) error {
+func (item *Send) readJSON(r *jsonscan.Reader) error {
 	payloads := 0
 	var tenant, group string
 	var attributes map[string]string
-	err := input.Object("item", text, sendFields, func(field int, value string) error {
+	err := input.NextObject("item", r, sendFields, func(field int, value string) error {
 		var ok bool
 		switch name := sendFields[field]; name {
 		case "payload":
@@ -201,21 +197,22 @@ func jsonBase64(value string) (string, bool) {
 }
 
 func (jsonEncoding) DecodeSettlements(body string) ([]Settlement, error) {
-	texts, err := jsonItems(body)
+	items := make([]Settlement, 0, guessItems(body, `"lease"`))
+	err := eachJSONItem(body, func(r *jsonscan.Reader) {
+		items = append(items, Settlement{})
+		item := &items[len(items)-1]
+		item.Err = item.readJSON(r)
+	})
 	if err != nil {
 		return nil, err
-	}
-	items := make([]Settlement, len(texts))
-	for i, text := range texts {
-		items[i].Err = items[i].readJSON(text)
 	}
 	return items, nil
 }
 
 var settleFields = []string{"lease", "op", "delaySeconds", "reason", "leaseSeconds"}
 
-func (item *Settlement) readJSON(text string) error {
-	err := input.Object("item", text, settleFields, func(field int, value string) error {
+func (item *Settlement) readJSON(r *jsonscan.Reader) error {
+	err := input.NextObject("item", r, settleFields, func(field int, value string) error {
 		switch settleFields[field] {
 		case "lease":
 			item.Lease, _ = jsonscan.Text(value) // A value that is not a string yields "", which is an invalid lease.

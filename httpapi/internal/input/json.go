@@ -46,11 +46,19 @@ func Body(body string, names []string, read func(field int, value string) error)
 // value. It rejects unknown and repeated fields. The text must be valid JSON, and there may be at
 // most 64 names.
 func Object(what, text string, names []string, read func(field int, value string) error) error {
-	if jsonscan.Kind(text) != '{' {
+	r := jsonscan.Open(text)
+	defer r.Close()
+	return NextObject(what, r, names, read)
+}
+
+// NextObject is like [Object] for the next value of a reader, which it consumes even if it returns an error.
+func NextObject(what string, r *jsonscan.Reader, names []string, read func(field int, value string) error) error {
+	if r.PeekKind() != '{' {
+		r.Next()
 		return Errorf("The %s must be a JSON object", what)
 	}
 	var seen uint64 // one bit for each name
-	for quoted, value := range jsonscan.Members(text) {
+	for quoted, value := range r.Members {
 		name, _ := jsonscan.Text(quoted)
 		field := slices.Index(names, name)
 		if field < 0 {

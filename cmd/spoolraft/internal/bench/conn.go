@@ -65,7 +65,10 @@ func newConn(ctx context.Context, config *Config) *conn {
 		}
 		return nc, nil
 	}
-	transport := &http.Transport{DialContext: dial, TLSClientConfig: &tls.Config{RootCAs: config.Roots}, DisableCompression: true}
+	transport := &http.Transport{
+		DialContext: dial, MaxConnsPerHost: 1, DisableCompression: true,
+		TLSClientConfig: &tls.Config{RootCAs: config.Roots}, TLSHandshakeTimeout: config.Timeout,
+	}
 	return &conn{ctx: ctx, config: config, transport: transport}
 }
 

@@ -109,7 +109,7 @@ type Job struct {
 	Leased, Blocker uint64 `json:",omitempty"`
 	// Credit is the content of the token bucket that enforces PerSecond, in thousandths of a message.
 	// CreditAtMs is the time at which the bucket had that content, which is that of the job's last turn. Credit,
-	// CreditAtMs and Through are zero in an [QueryResult].
+	// CreditAtMs and Through are zero in a [QueryResult].
 	Credit     uint64 `json:",omitempty"`
 	CreditAtMs int64  `json:",omitempty"`
 }

@@ -35,7 +35,7 @@ func (m *Machine) searchPayloads(nowMs int64, query *Query, a *QueryResult) {
 	if query.AfterMessage == math.MaxUint64 || query.Tenant != "" && !known {
 		return
 	}
-	scan := payloadScan{q: q, limit: query.Limit, nowMs: nowMs, finder: newTextFinder(query.Text), answer: a}
+	scan := payloadScan{q: q, limit: query.Limit, nowMs: nowMs, finder: newTextFinder(query.Text), result: a}
 	var passed, readBytes int
 	q.ascendListed(query, func(number uint64, x message) bool {
 		a.More = passed == MaxSearchedMessages || readBytes >= MaxSearchedBytes
@@ -67,13 +67,13 @@ const (
 	searchBatchBytes    = 256 << 10
 )
 
-// payloadScan adds the matches among a queue's messages to an answer.
+// payloadScan adds the matches among a queue's messages to a result.
 type payloadScan struct {
 	q      *queue
 	limit  int
 	nowMs  int64
 	finder *textFinder
-	answer *QueryResult
+	result *QueryResult
 
 	batch      []Delivery
 	batchBytes int
@@ -81,7 +81,7 @@ type payloadScan struct {
 
 // searchBatch empties the batch. If the page fills up first, it makes the search continue after the last match.
 func (s *payloadScan) searchBatch() {
-	a := s.answer
+	a := s.result
 	_ = (&Result{Deliveries: s.batch}).Load() // A payload that cannot be read keeps its place.
 	for i := range s.batch {
 		d := &s.batch[i]

@@ -119,7 +119,7 @@ func (m *Machine) setQuotas(sp *spool, quotas Quotas, suspended bool) {
 	}
 }
 
-// changeOf returns caps with the command's changes applied.
+// changeOf returns quotas with the command's changes applied.
 func (c *Command) changeOf(quotas Quotas) Quotas {
 	if c.QuotaFields&FieldMaxMessages != 0 {
 		quotas.MaxMessages = c.Quotas.MaxMessages

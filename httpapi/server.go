@@ -52,7 +52,7 @@ type Config struct {
 	SQS     *SQSConfig // nil disables the Amazon SQS API
 	SQSKeys *SQSKeys   // nil if API keys have no AWS credentials
 
-	MaxPayloadBytes int64          // 0 for DefaultMaxPayloadBytes
+	MaxPayloadBytes int64          // 0 for defaultMaxPayloadBytes
 	MaxConnections  int            // 0 for no limit
 	Memory          *budget.Memory // the memory budget of the process, or nil for no limit
 

@@ -99,13 +99,13 @@ func TestTheLogOutlastsARepairThatIsNotDurable(t *testing.T) {
 		r := &Repairer{Store: s, Peers: from, Counters: new(Counters), Log: slog.New(slog.DiscardHandler)}
 		r.repair(t.Context(), f, m.Image().Stored())
 		disk.onSync = func() error { return os.ErrInvalid }
-		if !log.isNeeded(m.Image()) {
+		if !log.Needed(m.Image(), func() {}) {
 			t.Error("the log may be cut although the file cannot be fsynced")
 		}
 		disk.onSync = func() error { return nil }
 		if occasion == "install" {
 			install(t, s, m, log, peer)
-		} else if log.isNeeded(m.Image()) {
+		} else if log.Needed(m.Image(), func() {}) {
 			t.Error("the log is needed although the file has its payload")
 		}
 		if len(disk.dirty) > 0 {

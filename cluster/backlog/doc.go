@@ -17,7 +17,7 @@
 //     removed too early. Files that an earlier process left are removed after startup, unless the snapshot
 //     needs them. On a full disk, [Intake.Reclaim] frees the payloads of removed messages sooner.
 //   - A node never discards its only good copy of a payload that is still in the cluster's state, whether
-//     that copy is in a log entry or in a file. The node truncates its log only if [Log.isNeeded] allows
+//     that copy is in a log entry or in a file. The node truncates its log only if [Log.Needed] allows
 //     that. Before it installs another node's snapshot, the [Intake] preserves every such copy.
 //   - Whenever a payload is read, it is checked against the length and checksum in the replicated state. A
 //     failed read returns an [fsm.UnreadError] and schedules the file for repair.

@@ -133,18 +133,17 @@ func (l Log) Find(want []Identity) ([][]byte, error) {
 	}))
 }
 
-// isNeeded reports whether the log's entries hold a payload that the state refers to, but that cannot be
+// Needed reports whether the log's entries hold a payload that the state refers to, but that cannot be
 // read from its payload file. In that case Needed notifies the [Repairer], and the caller must keep the
 // entries until the file is repaired.
 //
-// isNeeded does not rely on damage having been noticed before. For every message that was first sent within
+// Needed does not rely on damage having been noticed before. For every message that was first sent within
 // the time range of the entries, it tries to read the payload from the payload file. A log entry that is
 // itself unreadable is never needed. Before Needed reports false, it makes sure that the copies in the
 // files are durable.
-func (l Log) isNeeded(state *fsm.Image) bool { return l.NeededPaced(state, func() {}) }
-
-// NeededPaced is like [Log.isNeeded], but calls pace before it checks each payload. That function may pause.
-func (l Log) NeededPaced(state *fsm.Image, pace func()) bool {
+//
+// It calls pace before it checks each payload. That function may pause.
+func (l Log) Needed(state *fsm.Image, pace func()) bool {
 	fromMs, _ := l.timeFrom(l.First, 1)
 	toMs, _ := l.timeFrom(l.Last, -1)
 	if fromMs == 0 {

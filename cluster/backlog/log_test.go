@@ -98,13 +98,13 @@ func park(t *testing.T, m *fsm.Machine) {
 
 func TestEntriesAreNeededOnlyForADamagedPayloadThatTheyHave(t *testing.T) {
 	m, log := spilled(t, open(t), fsm.LastVersion, "first", "second", "third")
-	if park(t, m); log.isNeeded(m.Image()) {
+	if park(t, m); log.Needed(m.Image(), func() {}) {
 		t.Error("the log is needed although the file is good")
 	}
 	f := damage(t, m, 1)
 	for i, want := range []bool{false, true, false} {
 		entry := Log{log.First + uint64(i), log.First + uint64(i), log.Read}
-		if got := entry.isNeeded(m.Image()); got != want {
+		if got := entry.Needed(m.Image(), func() {}); got != want {
 			t.Errorf("entry %d is needed: %v", i, got)
 		}
 	}

@@ -18,7 +18,7 @@ func (vs Voters) Faster(leader WriteTime) []member.ID {
 // candidates returns the followers that have a quorum of supporters, of which they must be one themselves.
 func (vs Voters) candidates(urgent bool, supports func(candidate, v Voter) bool) (ids []member.ID) {
 	for _, c := range vs.where(Voter.able) {
-		supporters := vs.withLink(c, sound).where(func(v Voter) bool { return supports(c, v) })
+		supporters := vs.withLinkAtLeast(c, sound).where(func(v Voter) bool { return supports(c, v) })
 		hasQuorum := supports(c, c) && len(supporters) >= vs.quorum()
 		if hasQuorum && (urgent || !c.Resting) {
 			ids = append(ids, c.ID)

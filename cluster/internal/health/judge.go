@@ -68,7 +68,7 @@ func (vs Voters) Judge(led bool) (verdict Verdict) {
 	well := working.where(func(v Voter) bool { return len(v.Damaged) == 0 })
 	verdict.Well = len(well)
 	writes := led && !leader.Preparing && leader.Stalled == 0
-	verdict.Healthy = writes && len(working.withLink(leader, down)) >= vs.quorum() && !vs.InTheWay(leader.ID)
+	verdict.Healthy = writes && len(working.withLinkAtLeast(leader, down)) >= vs.quorum() && !vs.InTheWay(leader.ID)
 	if verdict.Healthy {
 		// A voter that cannot store entries may keep up through snapshots, but it cannot help to commit.
 		dependable := well.where(func(v Voter) bool { return !v.exceedsLimit() && (v.Obstacle == "" || v.Last >= leader.Last) })

@@ -82,7 +82,7 @@ func (vs Voters) fullyLinked() int {
 		return 0
 	}
 	first, rest := vs[0], vs[1:]
-	neighbors := rest.withLink(first, sound)
+	neighbors := rest.withLinkAtLeast(first, sound)
 	if len(neighbors) == len(rest) {
 		return 1 + rest.fullyLinked()
 	}
@@ -122,8 +122,8 @@ func (v Voter) linkTo(other Voter) linkState {
 	return down
 }
 
-// withLink returns the voters whose link to one voter is at least in the given state.
-func (vs Voters) withLink(to Voter, least linkState) Voters {
+// withLinkAtLeast returns the voters whose link to one voter is at least in the given state.
+func (vs Voters) withLinkAtLeast(to Voter, least linkState) Voters {
 	return vs.where(func(v Voter) bool { return v.link(to) >= least })
 }
 

@@ -76,7 +76,7 @@ func (v Voter) inheritedStall(others Voters) bool {
 // LosesSends reports whether the loss of large packets leaves the leader without a quorum for an ordinary send.
 func (vs Voters) LosesSends() bool {
 	leader := vs.leader()
-	carrying := vs.withLink(leader, down)
+	carrying := vs.withLinkAtLeast(leader, down)
 	running := carrying.where(func(v Voter) bool { return v.Reachable })
 	return len(carrying) < len(vs) && len(running) < vs.quorum()
 }

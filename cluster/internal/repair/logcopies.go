@@ -19,7 +19,7 @@ func (r *Repairer) NeedsEntries(first, last uint64) bool {
 		return false
 	}
 	pace := diskspace.PaceRead(r.cfg.Store.Log.Path, r.cfg.Tasks.Stopping())
-	needed := replica.BatchesBetween(r.cfg.Store.Log, first, last).NeededPaced(r.cfg.Replica.Shared().Image(), pace)
+	needed := replica.BatchesBetween(r.cfg.Store.Log, first, last).Needed(r.cfg.Replica.Shared().Image(), pace)
 	if needed && r.keptLog.Allow(time.Minute) {
 		r.cfg.Log.Warn("keeping old log entries until a damaged payload file has been repaired from them")
 	}

@@ -304,7 +304,7 @@ var ServerBugs = []Bug{{
 }, {
 	Name: "log-cut-with-the-last-copy", Breaks: "a node cuts its log without checking that its files have good copies of the payloads",
 	Rules: []string{"progress", "backup"},
-	Edits: []Edit{{"cluster/internal/repair/logcopies.go", "replica.BatchesBetween(r.cfg.Store.Log, first, last).NeededPaced(", disabled}},
+	Edits: []Edit{{"cluster/internal/repair/logcopies.go", "replica.BatchesBetween(r.cfg.Store.Log, first, last).Needed(", disabled}},
 }, {
 	Name: "log-time-freezes", Breaks: "log time stands still after the clocks were set back",
 	Rules: []string{"time", "progress"},

@@ -3,6 +3,8 @@ package mutant
 import (
 	"go/parser"
 	"go/token"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -19,6 +21,21 @@ func TestBugsFitTheSource(t *testing.T) {
 		for name, text := range sources {
 			if _, err := parser.ParseFile(token.NewFileSet(), name, text, 0); err != nil {
 				t.Error(err)
+			}
+		}
+	}
+}
+
+// After "a && ", the edit "BUG || OLD" would drop the condition a even while the bug is switched off.
+func TestNoEditChangesThePrecedence(t *testing.T) {
+	for _, b := range slices.Concat(MachineBugs, ServerBugs) {
+		for _, e := range b.Edits {
+			source, err := os.ReadFile(filepath.Join(root, e.File))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if e.New == enabled && strings.Contains(string(source), "&& "+e.Old) {
+				t.Errorf("%s needs parentheses", b.Name)
 			}
 		}
 	}

@@ -447,7 +447,7 @@ var ServerBugs = []Bug{{
 }, {
 	Name: "sqs-invocation-id-trusted", Breaks: "a send from a cloned process is taken for a retry, although its attempt number was seen before",
 	Run: "--workload sqs-standard --time 8s --rate 50 --seed 1", Checkers: []string{"accounting"},
-	Edits: []Edit{{"fsm/send_attempts.go", "v.seen&(collided|c.attempt()) == 0", enabled}},
+	Edits: []Edit{{"fsm/send_attempts.go", "v.seen&(collided|c.attempt()) == 0", "(BUG || OLD)"}},
 }, {
 	Name: "sqs-receive-attempt-ignored", Breaks: "a FIFO queue ignores ReceiveRequestAttemptId, so a repeated receive returns other messages",
 	Run: "--workload sqs-fifo --faults drop-answers --time 10s --every 3s --rate 50 --seed 1", Checkers: []string{"receive-keys"},

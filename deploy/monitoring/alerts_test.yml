@@ -174,7 +174,7 @@ tests:
             exp_annotations:
               runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/capacity.md#when-a-node-is-full
               summary: a has too little memory to store more messages
-              description: Sends get 507 when any node is short of memory, or when a quorum is short of disk space. Connections and requests take about 30% of this node's memory. Use fewer of them, or give the node more memory. If it is still full then, consume the backlog. If spoolraft_disk_old_data_bytes is above 0, `spoolraft cluster prune` on the node frees that much. See docs/operations/recovery.md#old-data.
+              description: Sends get 507 when any node is short of memory, or when a quorum is short of disk space. Connections and requests take about 30% of this node's memory. Use fewer of them, or give the node more memory. If it is still full then, consume the backlog. If spoolraft_disk_old_data_bytes is above 0, `spoolraft cluster prune` on the node frees that much.
       - eval_time: 3m
         alertname: SpoolraftNodeFull
         exp_alerts:
@@ -182,7 +182,7 @@ tests:
             exp_annotations:
               runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/capacity.md#when-a-node-is-full
               summary: a has too little memory to store more messages
-              description: Sends get 507 when any node is short of memory, or when a quorum is short of disk space. Consume the backlog or give the node more capacity. If spoolraft_disk_old_data_bytes is above 0, `spoolraft cluster prune` on the node frees that much. See docs/operations/recovery.md#old-data.
+              description: Sends get 507 when any node is short of memory, or when a quorum is short of disk space. Consume the backlog or give the node more capacity. If spoolraft_disk_old_data_bytes is above 0, `spoolraft cluster prune` on the node frees that much.
 
   - name: keys alert if their rate lasts or if they already fill their memory, but not after a burst or without a limit
     interval: 1m

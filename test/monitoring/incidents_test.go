@@ -116,12 +116,17 @@ func TestEveryAlertFires(t *testing.T) {
 	for _, i := range incidents {
 		jobs[i.job], held = parts.URLs(i.nodes), append(held, i.alerts...)
 	}
+	for _, m := range mishaps { // Their own test waits for these alerts.
+		held = append(held, m.alert)
+	}
 	var all []string
 	for _, m := range regexp.MustCompile(`alert: (\w+)`).FindAllStringSubmatch(string(rules), -1) {
 		all = append(all, m[1])
 	}
 	slices.Sort(all)
-	if slices.Sort(held); !slices.Equal(all, slices.Compact(held)) {
+	slices.Sort(held)
+	held = slices.Compact(held)
+	if !slices.Equal(all, held) {
 		t.Errorf("there are the alerts %q, and incidents for %q", all, held)
 	}
 

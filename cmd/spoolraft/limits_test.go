@@ -265,7 +265,10 @@ var counted = map[string]struct {
 	before int
 	nth    func(n int) request
 }{
-	"Queues per spool":        {0, func(n int) request { return put(fmt.Sprint("/v1/spools/maxQueues/queues/q", n), "") }},
+	"Queues per spool": {0, func(n int) request { return put(fmt.Sprint("/v1/spools/maxQueues/queues/q", n), "") }},
+	"Running [jobs](http-queues.md#bulk-jobs) per queue, such as purges": {0, func(n int) request {
+		return put(fmt.Sprint("/v1/spools/default/queues/moving/jobs/j", n), `{"action":"move","state":"visible","to":"slow","perSecond":1}`)
+	}},
 	"Messages per spool":      {0, func(int) request { return post("/v1/spools/maxMessages/queues/q/send", "x") }},
 	"Payload bytes per spool": {0, func(int) request { return post("/v1/spools/maxDataBytes/queues/q/send", "x") }},
 	"Deduplication keys per spool": {0, func(n int) request {
@@ -339,6 +342,8 @@ func TestLimits(t *testing.T) {
 	}
 	m.put("/v1/spools/default/queues/slow", fmt.Sprintf(`{"recvRateLimit":{"intervalMicros":3600000000,"burst":%d}}`, capped))
 	m.batch("/v1/spools/default/queues/slow/send-batch", `{"items":`+array(capped+1, `{"payload":"x"}`)+`}`)
+	m.put("/v1/spools/default/queues/moving", "")
+	m.batch("/v1/spools/default/queues/moving/send-batch", `{"items":`+array(1000, `{"payload":"x"}`)+`}`) // The first job holds up the others.
 	for _, limit := range []string{"maxQueues", "maxMessages", "maxDataBytes", "maxDedupKeys"} {
 		m.put("/v1/spools/"+limit, fmt.Sprintf(`{%q:%d}`, limit, capped))
 		if limit != "maxQueues" {

@@ -320,7 +320,7 @@ func discardAndPurge(q *defaultQueue) {
 	q.agree()
 	q.keeps(q.ids[2:]...)
 
-	q.press("All")
+	q.visit("") // A click on the tab could miss, because the job's result is about to move it.
 	q.pressIn(q.ids[3], "Discard")
 	q.agree()
 	q.keeps(q.ids[2], q.ids[4], q.ids[5], q.ids[6])

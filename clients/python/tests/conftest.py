@@ -27,7 +27,9 @@ import spoolraft
 ROOT = Path(__file__).resolve().parents[3]
 # The commit of each release, by name.
 RELEASES = dict(
-    line.split()[:2] for line in (ROOT / "test/support/releases/releases.txt").read_text().splitlines() if line[0] != "#"
+    line.split()[:2]
+    for line in (ROOT / "test/support/releases/releases.txt").read_text().splitlines()
+    if line[0] != "#"
 )
 
 _spools = itertools.count()

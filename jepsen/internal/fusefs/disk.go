@@ -43,8 +43,7 @@ type Disk struct {
 	losses  int           // the number of power losses so far
 	hung    chan struct{} // closed when fsyncs resume; nil unless fsyncs hang
 	trap    *trap
-	broken  bool // whether fsync fails
-	syncs   int64
+	broken  bool   // whether fsync fails
 	scratch []byte // a reusable buffer for simulating corruption
 }
 
@@ -275,7 +274,6 @@ func (d *Disk) sync(n *inode) syscall.Errno {
 	if d.broken || d.losses != losses {
 		return syscall.EIO
 	}
-	d.syncs++
 	if d.opts.Lying {
 		return 0
 	}

@@ -69,24 +69,6 @@ func (d *Disk) LeaveFree(bytes int64) {
 	d.free = bytes
 }
 
-// syncCount returns the number of successful fsyncs.
-func (d *Disk) syncCount() int64 {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.syncs
-}
-
-// unsaved returns the number of pages and directory changes that are not yet durable.
-func (d *Disk) unsaved() (pages, names int) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	_ = d.root.walk("", func(_ string, n *inode) error {
-		pages += len(n.dirty)
-		return nil
-	})
-	return pages, len(d.pending)
-}
-
 // Files returns the paths of all regular files, in order.
 func (d *Disk) Files() []string {
 	d.mu.Lock()

@@ -18,7 +18,7 @@ var MachineBugs = []Bug{
 	{Name: "ack-and-send-keeps-the-input", Test: auditor, Says: "invariant 1:", Edits: []Edit{{"fsm/send.go", "from.remove(c.Token.Message, x, m.ends(EndedAcked))", unless}}},
 	{Name: "expired-message-deleted", Test: auditor, Says: "invariant 1:", Edits: []Edit{{"fsm/message_retention.go", "!q.failsAtExpiry(&x) {", enabled}}},
 	{Name: "envelope-lost-on-disk", Test: auditor, Says: "invariant 2:", Edits: []Edit{{"fsm/payload_place.go", "end, passed := first.At+int64(first.Bytes), int64(0)", "OLD; if BUG { defer func() { for i := range n { all[i].Envelope = Envelope{} } }() }"}}},
-	{Name: "leased-successor-granted", Test: auditor, Says: "invariant 3:", Edits: []Edit{{"fsm/queue_group.go", "x.state == StateVisible && x.dueMs <= nowMs", "OLD || BUG && x.state == StatePending"}}},
+	{Name: "leased-successor-granted", Test: "TestPerGroupStopsAtTheFirstInvisibleMessage", Says: "received", Edits: []Edit{{"fsm/queue_group.go", "x.state == StateVisible && x.dueMs <= nowMs", "OLD || BUG && x.state == StatePending"}}},
 	{Name: "zero-lease-granted-twice", Test: "TestALeaseOfZeroGrantsOncePerReceive", Says: "received", Edits: []Edit{{"fsm/receive.go", "c.HasLease && c.LeaseSeconds == 0", disabled}}},
 	{Name: "move-forgets-the-group", Test: auditor, Says: "invariant 2: the envelopes name other groups", Edits: []Edit{{"fsm/job_move.go", "q.remove(number, x, move)", "OLD; if BUG { x.group = nil }"}}},
 	{Name: "per-group-exceeded", Test: auditor, Says: "invariant 4:", Edits: []Edit{{"fsm/receive.go", "next.run < c.PerGroup", "(OLD || BUG)"}}},

@@ -20,17 +20,13 @@ func summarize(version uint32, h fsm.HeaderRecord, n counts) Summary {
 	return Summary{version, h.Index, h.NowMs, h.ClusterID, n.spools, n.queues, n.messages, n.claims, n.channels}
 }
 
-// checkStream reads a whole snapshot and verifies that it is complete and unaltered. It keeps only one block in
+// Scan reads a whole snapshot and verifies that it is complete and unaltered. It keeps only one block in
 // memory and builds no state machine. Unlike [Read], it therefore does not prove that the state is valid.
 // It returns the same errors as Read.
-func checkStream(r io.Reader) (s Summary, err error) {
-	return check(r, nil, func(*blockReader, []byte) error { return nil })
-}
-
-// Scan is like [checkStream], but also decodes the records. It returns the messages whose payloads are missing,
-// meaning that the snapshot neither contains them nor names a file that does. The places argument gives
-// access to the payload files that the snapshot refers to. If places is nil, Scan rejects a snapshot that
-// refers to such files.
+//
+// It also returns the messages whose payloads are missing, meaning that the snapshot neither contains them nor
+// names a file that does. The places argument gives access to the payload files that the snapshot refers to. If
+// places is nil, Scan rejects a snapshot that refers to such files.
 func Scan(r io.Reader, places Places) (s Summary, leftOut Losses, err error) {
 	var (
 		files     numbered

@@ -18,7 +18,7 @@ func TestCheck(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s, err := checkStream(bytes.NewReader(data))
+		s, _, err := Scan(bytes.NewReader(data), nil)
 		if err != nil || s.ClusterID != m.ClusterID() || s.Index != m.AppliedIndex() || s.NowMs != m.NowMs() || s.Queues == 0 || s.Messages == 0 {
 			t.Errorf("%s: %+v, %v", path, s, err)
 		}
@@ -26,16 +26,16 @@ func TestCheck(t *testing.T) {
 			t.Errorf("%s: %d channels", path, s.Channels)
 		}
 		for i := range data {
-			if _, err := checkStream(bytes.NewReader(data[:i])); err == nil {
+			if _, _, err := Scan(bytes.NewReader(data[:i]), nil); err == nil {
 				t.Fatalf("%s: taken for whole with %d of %d bytes", path, i, len(data))
 			}
 			data[i] ^= 1 << (i % 8)
-			if _, err := checkStream(bytes.NewReader(data)); err == nil {
+			if _, _, err := Scan(bytes.NewReader(data), nil); err == nil {
 				t.Fatalf("%s: taken for whole with another byte %d", path, i)
 			}
 			data[i] ^= 1 << (i % 8)
 		}
-		if _, err := checkStream(bytes.NewReader(append(data, 0))); err == nil {
+		if _, _, err := Scan(bytes.NewReader(append(data, 0)), nil); err == nil {
 			t.Errorf("%s: taken for whole with a byte more", path)
 		}
 	}

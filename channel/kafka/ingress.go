@@ -49,12 +49,7 @@ type ingress struct {
 	session atomic.Pointer[session]
 }
 
-// startIngress implements [channel.StartKafka] for a process without a memory budget.
-func startIngress(config *channel.KafkaIngress, in channel.Intake) (channel.Ingress, error) {
-	return Within(noBudget{})(config, in)
-}
-
-// Within returns a function like [startIngress], whose ingresses together keep to a node's memory budget.
+// Within returns a [channel.StartKafka] whose ingresses together keep to a node's memory budget.
 func Within(budget Budget) channel.StartKafka {
 	shared := newMemory(budget)
 	return func(config *channel.KafkaIngress, in channel.Intake) (channel.Ingress, error) {

@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"context"
-	"math"
 	"sync/atomic"
 	"time"
 )
@@ -16,13 +15,6 @@ type Budget interface {
 	// Critical reports whether the node is about to run out of memory.
 	Critical() bool
 }
-
-// noBudget is the [Budget] of a process without a memory limit.
-type noBudget struct{}
-
-func (noBudget) Share(_, most int64) int64 { return most }
-func (noBudget) Headroom() int64           { return math.MaxInt64 }
-func (noBudget) Critical() bool            { return false }
 
 // headroomPause is how long ingest waits before it looks at the node's headroom again.
 const headroomPause = time.Second

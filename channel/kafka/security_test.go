@@ -95,7 +95,7 @@ func TestNodesUseTLSAndSASL(t *testing.T) {
 }
 
 func TestAMissingSecretIsNamed(t *testing.T) {
-	_, err := startIngress(&channel.KafkaIngress{SASL: &channel.KafkaSASL{Password: "${SPOOLRAFT_SECRET_NONE}"}}, channel.Intake{})
+	_, err := Within(noBudget{})(&channel.KafkaIngress{SASL: &channel.KafkaSASL{Password: "${SPOOLRAFT_SECRET_NONE}"}}, channel.Intake{})
 	if err == nil || !strings.Contains(err.Error(), "SPOOLRAFT_SECRET_NONE is not set") {
 		t.Errorf("the error is %v", err)
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"math"
 	"net/http"
 	"strings"
 	"sync"
@@ -305,3 +306,10 @@ func (w *world) must(err error) {
 		w.Fatal(err)
 	}
 }
+
+// noBudget is the [Budget] of a process without a memory limit.
+type noBudget struct{}
+
+func (noBudget) Share(_, most int64) int64 { return most }
+func (noBudget) Headroom() int64           { return math.MaxInt64 }
+func (noBudget) Critical() bool            { return false }

@@ -36,7 +36,9 @@ func spoolPartOf(id string) string { return id[:len(schedulePrefix)+2*len(Finger
 func (m *Machine) reservesName(name string) bool {
 	rest, prefixed := strings.CutPrefix(name, schedulePrefix)
 	spool, _, named := strings.Cut(rest, ":")
-	return m.rules >= Schedules && prefixed && named && len(spool) == 2*len(Fingerprint{}) && strings.Trim(spool, "0123456789abcdef") == ""
+	isFingerprint := len(spool) == 2*len(Fingerprint{}) && strings.Trim(spool, "0123456789abcdef") == ""
+	isScheduleID := prefixed && isFingerprint && named
+	return m.rules >= Schedules && isScheduleID
 }
 
 // spoolOfSchedule returns the spool of a schedule, or nil.

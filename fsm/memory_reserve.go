@@ -118,7 +118,10 @@ func (m *Machine) ration(nowMs int64, c *Command, receiptFits bool) uint32 {
 			return m.spare(to.messages.len())
 		}
 	case OpOpenJob:
-		if n := len(q.jobs.all); n < q.maxJobs() && n > q.messages.len()/jobMessages && q.jobs.find(c.Name) < 0 && q.replaceableJob(nowMs) < 0 {
+		n := len(q.jobs.all)
+		addsJob := n < q.maxJobs() && q.jobs.find(c.Name) < 0 && q.replaceableJob(nowMs) < 0
+		hasItsShare := n > q.messages.len()/jobMessages
+		if addsJob && hasItsShare {
 			return 0
 		}
 	}

@@ -28,9 +28,9 @@
 //	key.go                   its idempotency key; tenant.go and group.go find its tenant and group
 //	member.go                paths to a member of a JSON body, such as $.data.id
 //	claimed.go               claiming the key, running the workflow and settling the key
+//	atonce.go                the same in one log entry, if the workflow only stores a message
 //	claimend.go              ending a claim while the delivery waits
 //	pendingends.go           ending it in the background, if the key store fails
-//	atonce.go                the same in one log entry, if the workflow only stores a message
 //	workflow.go              the steps; forward.go and response.go select the headers and the response to pass on
 //	permit.go                stopping when the channel is changed or deleted
 //	refusal.go, trace.go     errors; trace contexts

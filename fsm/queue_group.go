@@ -76,7 +76,7 @@ func (q *queue) removeFromGroup(number uint64, x *message, atMs int64) (uint64, 
 	if next == 0 {
 		return 0, message{}
 	}
-	if x.tenant != 0 { // A shortened retention dates expiries back, which [tenant.postpone] does not allow for.
+	if x.tenant != 0 { // A shortened retention dates expiries back, which [tenant.moveTurnBack] does not allow for.
 		atMs = max(atMs, q.lastReceiveMs)
 	}
 	g.addUnblocked(next, max(atMs, g.takeUnblocked(next)))

@@ -11,9 +11,9 @@ import (
 // it reserves an estimate first, and keeps only the length of the response while the client reads that.
 
 const (
-	// answerCopies is how often an answer is in memory: as the leader has sent it, decoded, converted, and in the
+	// resultCopies is how often a result is in memory: as the leader has sent it, decoded, converted, and in the
 	// growing buffer of the response, where escapes may lengthen it.
-	answerCopies = 6
+	resultCopies = 6
 	// itemBytes is the length of an item of a listing, apart from a document or filters.
 	itemBytes = 1 << 10
 	// maxTroubles is about the number of ways in which a cause and a severity can go together.
@@ -28,7 +28,7 @@ const (
 	unreservedBytes = 32 << 10
 )
 
-// resultBytes estimates the length of the answer to a query.
+// resultBytes estimates the length of the result of a query.
 func (s *Server) resultBytes(q fsm.Query) int {
 	items := max(q.Limit, len(q.IDs), 1)
 	switch q.Kind {
@@ -77,7 +77,7 @@ func (s *Server) localTopicBytes(q fsm.Query) int {
 	return itemBytes + local.Topics[0].Bytes()
 }
 
-// reserveResult waits until there is memory for the answer to a query, and for a response that is made of it.
+// reserveResult waits until there is memory for the result of a query, and for a response that is made of it.
 func (c *request) reserveResult(q fsm.Query) *problem {
 	if c.s.responses == nil {
 		return nil
@@ -85,7 +85,7 @@ func (c *request) reserveResult(q fsm.Query) *problem {
 	if q.Kind == fsm.QueryInspect { // The payload is written as it is.
 		return c.reserveResponse(c.s.maxPayloadBytes)
 	}
-	return c.reserveResponse(int64(answerCopies*c.s.resultBytes(q)) + matchBytes(q.Match))
+	return c.reserveResponse(int64(resultCopies*c.s.resultBytes(q)) + matchBytes(q.Match))
 }
 
 // reserveTopic reserves the memory to read the request's topic. A handler that reads the topic after it has changed

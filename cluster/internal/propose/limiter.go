@@ -31,7 +31,7 @@ type byteLimiter struct {
 	overloaded bool    // whether the backlog has reached overloadDelay since then
 }
 
-// arrival records a command's arrival. That of a batch has its oldest command's arrival, and the bytes of all.
+// arrival records when a command arrived, and its size. For a batch, it has the oldest command's time and the bytes of all.
 type arrival struct {
 	bytes, express, large int
 	at                    time.Time

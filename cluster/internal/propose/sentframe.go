@@ -20,7 +20,7 @@ type sentFrame struct {
 
 	mu     sync.Mutex
 	left   int
-	stored int // the paced bytes of the commands that the leader has not refused
+	stored int // the bytes that count toward the limit, of the commands that the leader has not refused
 }
 
 func (f *sentFrame) complete() bool {

@@ -18,6 +18,8 @@ const (
 	itemBytes = 1 << 10
 	// maxTroubles is about the number of ways in which a cause and a severity can go together.
 	maxTroubles = 32
+	// minExpectedJobs is the lowest estimate of a queue's jobs. It allows for those that a lagging node has not seen.
+	minExpectedJobs = 32
 	// historyBytes is the memory for the history of one queue.
 	historyBytes = 128 << 10
 	// matchFactor is the most memory that a byte of a regular expression takes once it is compiled.
@@ -58,7 +60,7 @@ func (s *Server) resultBytes(q fsm.Query) int {
 		if q.Name != "" {
 			return itemBytes + fsm.MaxReasonFilterBytes
 		}
-		return fsm.MaxJobs * (itemBytes + fsm.MaxReasonFilterBytes)
+		return s.expectedJobs(q) * (itemBytes + fsm.MaxReasonFilterBytes)
 	case fsm.QueryTrail:
 		return (items + fsm.MaxSubscriptions) * itemBytes
 	}
@@ -75,6 +77,13 @@ func (s *Server) localTopicBytes(q fsm.Query) int {
 		return itemBytes
 	}
 	return itemBytes + local.Topics[0].Bytes()
+}
+
+// expectedJobs estimates the number of a queue's jobs from this node's own state. Memory for the most that a queue can
+// have would be a large part of what a small node has for all responses.
+func (s *Server) expectedJobs(q fsm.Query) int {
+	local, _ := s.broker.ReadStale(context.Background(), q)
+	return max(len(local.Jobs), minExpectedJobs)
 }
 
 // reserveResult waits until there is memory for the result of a query, and for a response that is made of it.

@@ -18,7 +18,8 @@ replicas: 3
 
 # With manual, pods with empty volumes join a cluster or wait for "spoolraft cluster bootstrap". With
 # auto, they create a cluster if they find none, even after the loss of all volumes. The default is
-# auto only if clientTLSSecret is empty and Helm can see that no cluster exists yet.
+# auto only if clientTLSSecret is empty and Helm can see that no cluster exists yet. A rollback to
+# that first revision returns to auto.
 bootstrap: ""
 
 # Clients use TLS on port 8443. With false, they use plain HTTP on port 8080.

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Usage: benchmarks.sh [SOURCE]
 # Repeats the measurements of docs/reference/benchmarks.md, and writes them to out/benchmarks. SOURCE is the directory
-# of an earlier release to compare with. SECTIONS selects some of the sections below, and ROWS some rows of "clients".
+# of an earlier release to compare with. SECTIONS selects some of the sections below, and ROWS some rows of the clients.
 set -euo pipefail
 source=${1:+$(realpath "$1")}
 cd "$(dirname "$0")/.."
@@ -20,21 +20,24 @@ compare() {
     -rounds 3 -duration 10s -systems "$@"
 }
 
+build_drivers() {
+  test/compare/drivers/build.sh . "$out"
+  [ -z "$source" ] || test/compare/drivers/build.sh "$source" "$out/baseline"
+}
+
 measure() {
   case $1 in
   clients)
-    test/compare/drivers/build.sh . "$out"
-    [ -z "$source" ] || test/compare/drivers/build.sh "$source" "$out/baseline"
-    compare "$ours,nats" -rows "${ROWS:-*/*}" -rounds 5 -warmup 400ms -duration 1.5s
+    build_drivers
+    compare "$ours,nats" -rows "${ROWS:-main/*}" -rounds 5 -warmup 400ms -duration 1.5s
     ;;
-  batches) compare "$ours,$others" -rows batch1k,batch16k -chart "$out/throughput.svg" ;;
-  singles)
-    compare "$ours,nats" -rows loopback
-    compare spoolraft,nats -rows lazy
+  shapes)
+    build_drivers
+    compare "$ours,nats" -rows "${ROWS:-more/*}" -warmup 400ms -duration 1s
     ;;
-  latency) compare "spoolraft,$others" -rows jobs ;;
-  neighbor) compare "$ours,$others" -rows neighbor,neighbor-2ms ;;
-  neighbor-cost) compare spoolraft -rows neighbor-cost ;;
+  bulk) compare "$ours,$others" -rows neighbor -chart "$out/throughput.svg" ;;
+  latency) compare "$ours,$others" -rows jobs -duration 5s ;;
+  singles) compare "$ours,nats" -rows loopback,lazy -warmup 400ms -duration 2s ;;
   short-rounds)
     small=workload=drain,batch=100,batches=2000,size=1024,json=true,clients=16,memory=512MiB
     large=workload=drain,batch=50,batches=1310,size=16384,clients=16,memory=512MiB
@@ -53,6 +56,7 @@ measure() {
     rm -r "$out/data"
     make -s measure-recovery ARGS='-count 3'
     ;;
+  schedules) TEST_TIER=ci go test ./cmd/spoolraft -run '^$' -bench Schedules/100000 -benchtime 1x ;;
   *)
     echo "There is no section \"$1\". tools/benchmarks.sh lists them." >&2
     return 2
@@ -60,6 +64,6 @@ measure() {
   esac
 }
 
-for section in ${SECTIONS:-clients batches singles latency neighbor neighbor-cost short-rounds failover restarts}; do
+for section in ${SECTIONS:-clients shapes bulk latency singles failover restarts schedules}; do
   measure "$section" | tee "$out/$section.txt"
 done

@@ -29,7 +29,7 @@ func (r *report) chart() []byte {
 </style>
 <rect class="page" width="100%%" height="100%%" rx="6"/>
 `, width, height)
-	for i, t := range []trial{batch1k, batch16k} {
+	for i, t := range []trial{smallImport, largeImport} {
 		r.panel(&svg, margin, margin+i*panelHeight, "Fill", t.as(fill))
 		r.panel(&svg, margin+panelWidth, margin+i*panelHeight, "Drain", t)
 	}
@@ -39,7 +39,11 @@ func (r *report) chart() []byte {
 
 func (r *report) panel(svg *bytes.Buffer, x, y int, title string, t trial) {
 	fmt.Fprintf(svg, `<g transform="translate(%d %d)">`+"\n", x, y)
-	fmt.Fprintf(svg, `<text y="11" font-weight="bold">%s, %d KiB of JSON</text>`+"\n", title, t.size>>10)
+	contents := "random bytes"
+	if t.json {
+		contents = "JSON"
+	}
+	fmt.Fprintf(svg, `<text y="11" font-weight="bold">%s, %d KiB of %s</text>`+"\n", title, t.size>>10, contents)
 	rates, fastest := map[string]float64{}, 0.0
 	for _, name := range r.measured(t) {
 		rates[name] = median(r.each(series{t, name}, perSecond))

@@ -60,7 +60,6 @@ func clientRows() []row {
 	ordered.ordered = true
 	largeJobs := trial{Setting: roomy, size: large, clients: 16, task: empty, backlog: 3000}
 	loneJobs := trial{size: smallPayload, clients: 16, task: load.Task{Role: load.Time, PauseMs: 10}}
-	bulk := trial{Setting: tight, workload: fill, size: 16 << 10, clients: 16, batch: 50, batches: 1310, title: "A fill with 1 GiB of random 16 KiB, load generator"}
 	return slices.Concat(
 		inEachLibrary("main/send", "64 concurrent sends", senders(loopback, smallPayload, 64)),
 		[]row{goLibrary.row("main/tls", "64 concurrent sends with TLS", senders(system.Setting{TLS: true}, smallPayload, 64))},
@@ -68,17 +67,14 @@ func clientRows() []row {
 		[]row{
 			goLibrary.row("main/journal", "A lone send on ext4 with a journal", senders(system.Setting{Journal: true}, smallPayload, 1)),
 			goLibrary.row("main/recv", "`recv --ack` into a file", worker(load.Task{Role: load.Print}, 1, 25_000)),
-			{"main/fill", []trial{bulk}},
+			goLibrary.row("main/url", "`work --url` with 16 slots", worker(load.Task{Role: load.Post}, 16, 25_000)),
+			goLibrary.row("main/group", "One busy ordered group", ordered),
 			goLibrary.row("more/keyless", "64 concurrent sends without keys", keyless),
 		},
 		inEachLibrary("more/latency", "Milliseconds until a lone job starts (less is better)", loneJobs),
 		inEachLibrary("more/5ms", "A 5 ms handler in 16 slots", worker(load.Task{Role: load.Work, PauseMs: 5}, 16, 10_000)),
 		inEachLibrary("more/send64k", "64 concurrent sends of 64 KiB", senders(roomy, large, 64)),
 		inEachLibrary("more/work64k", "Jobs of 64 KiB in 16 slots", largeJobs),
-		[]row{
-			goLibrary.row("more/url", "`work --url` with 16 slots", worker(load.Task{Role: load.Post}, 16, 25_000)),
-			goLibrary.row("more/group", "One busy ordered group", ordered),
-		},
 	)
 }
 

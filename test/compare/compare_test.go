@@ -100,7 +100,7 @@ func TestABrokenPipeIsNoInterruption(t *testing.T) {
 func TestChartScalesEachPanel(t *testing.T) {
 	at := func(rate float64) sample { return sample{Result: load.Result{PerSecond: rate}} }
 	r := &report{systems: []system.System{{Name: "ours"}, {Name: "theirs"}}, rounds: map[series][]sample{}}
-	r.add([]map[trial]sample{{batch1k.as(fill): at(61_728), batch16k: at(950)}, {batch1k.as(fill): at(123_456)}})
+	r.add([]map[trial]sample{{smallImport.as(fill): at(61_728), largeImport: at(950)}, {smallImport.as(fill): at(123_456)}})
 	var got struct {
 		Labels []string `xml:"g>g>text"`
 		Bars   []struct {
@@ -162,7 +162,7 @@ func TestRowsThatNeedDriversRunOnlyOnRequest(t *testing.T) {
 }
 
 func TestTheTableOfClientsComparesRatesOrLatencies(t *testing.T) {
-	rate := trial{workload: fill, title: "Rate"}
+	rate := trial{workload: driven, title: "Rate"}
 	latency := trial{workload: driven, title: "Latency", task: load.Task{Role: load.Time}}
 	r := &report{systems: []system.System{{Name: "ours"}, {Name: "absent"}, {Name: "theirs"}}, trials: []trial{rate, latency}, rounds: map[series][]sample{}}
 	samples := func(n int) map[trial]sample {

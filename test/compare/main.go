@@ -1,7 +1,7 @@
 // Command compare measures three nodes each of spoolraft, NATS JetStream, RabbitMQ and Kafka on this
 // Linux machine. It prints each result to standard error and tables of medians to standard output.
 //
-// Run it with `make compare`. docs/reference/benchmarks.md describes the method.
+// Run it with `make compare`. DESIGN.md describes the method.
 package main
 
 import (
@@ -47,7 +47,7 @@ func main() {
 	}
 	stop()
 	r.print(os.Stdout)
-	if o.chart != "" && r.measured(batch1k.as(fill)) != nil && r.measured(batch16k.as(fill)) != nil {
+	if o.chart != "" && r.measured(smallImport.as(fill)) != nil && r.measured(largeImport.as(fill)) != nil {
 		err = errors.Join(err, os.WriteFile(o.chart, r.chart(), 0o644))
 	}
 	if err != nil {
@@ -80,7 +80,7 @@ func parse(args []string) (*options, error) {
 	f.DurationVar(&o.plan.Duration, "duration", 30*time.Second, "length of each measurement, unless it fills and drains a fixed backlog or the disk is nearly full")
 	f.DurationVar(&o.plan.Warmup, "warmup", time.Second, "time under load before each measurement")
 	f.StringVar(&o.dir, "dir", os.TempDir(), "`directory` for the nodes' data, which should be on a real disk")
-	f.StringVar(&o.chart, "chart", "", "SVG `file` for a bar chart of the rows batch1k and batch16k")
+	f.StringVar(&o.chart, "chart", "", "SVG `file` for a bar chart of the row neighbor")
 	var clients []int
 	f.Func("clients", "`numbers` of clients for single sends and cycles, such as 1,16,256 (default each row's own)", func(text string) error {
 		for number := range strings.SplitSeq(text, ",") {
@@ -118,8 +118,8 @@ func parse(args []string) (*options, error) {
 		o.trials = slices.DeleteFunc(o.trials, needsRoot)
 		o.note += "The row with a journal is omitted. It needs root.\n\n"
 	}
-	if o.chart != "" && !(slices.Contains(o.trials, batch1k) && slices.Contains(o.trials, batch16k)) {
-		return nil, errors.New("-chart needs the rows batch1k and batch16k")
+	if o.chart != "" && !(slices.Contains(o.trials, smallImport) && slices.Contains(o.trials, largeImport)) {
+		return nil, errors.New("-chart needs the row neighbor")
 	}
 	o.systems = []system.System{system.Spoolraft("spoolraft", o.spoolraft, strings.Fields(*serveFlags))}
 	if *nats != "" {

@@ -164,7 +164,7 @@ func (r *report) neighborColumns() (columns []column) {
 
 // table prints a line for each measured trial of one workload and each system, if there are any.
 func (r *report) table(w io.Writer, title string, of workload, columns ...column) {
-	r.tableOf(w, title, func(t trial) bool { return t.workload == of && t.title == "" }, columns...)
+	r.tableOf(w, title, func(t trial) bool { return t.workload == of }, columns...)
 }
 
 func (r *report) tableOf(w io.Writer, title string, selects func(trial) bool, columns ...column) {

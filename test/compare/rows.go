@@ -98,20 +98,20 @@ var (
 	tight    = system.Setting{Memory: "512MiB"}
 )
 
-// The chart shows these trials and their fills. Their backlogs exceed spoolraft's memory.
+// The manual and its chart show these trials and their fills. Large messages drain so quickly that they need a backlog of
+// 1 GiB, or too few jobs would run beside them.
 var (
-	batch1k  = trial{Setting: tight, workload: drain, size: 1 << 10, json: true, clients: 16, batch: 100, batches: 10_000}
-	batch16k = trial{Setting: tight, workload: drain, size: 16 << 10, json: true, clients: 16, batch: 10, batches: 10_000}
+	smallImport = trial{Setting: tight, workload: drain, size: 1 << 10, json: true, clients: 16, batch: 100, batches: 3000, neighbors: neighborRate}
+	largeImport = trial{Setting: tight, workload: drain, size: 16 << 10, clients: 16, batch: 50, batches: 1310, neighbors: neighborRate}
 )
 
-// imports returns the fills and drains of the rows on neighboring queues. Large messages drain so quickly that they need
-// a backlog of 1 GiB, or too few jobs would run beside them.
+// imports returns the trials of the rows on neighboring queues.
 func imports(roundTrip time.Duration) []trial {
-	setting := system.Setting{Memory: tight.Memory, RoundTrip: roundTrip}
-	return []trial{
-		{Setting: setting, workload: drain, size: 1 << 10, json: true, clients: 16, batch: 100, batches: 3000, neighbors: neighborRate},
-		{Setting: setting, workload: drain, size: 16 << 10, clients: 16, batch: 50, batches: 1310, neighbors: neighborRate},
+	all := []trial{smallImport, largeImport}
+	for i := range all {
+		all[i].RoundTrip = roundTrip
 	}
+	return all
 }
 
 // longImports returns each import with and without small jobs, and with a backlog that forces snapshots.
@@ -128,8 +128,8 @@ func longImports() (all []trial) {
 const neighborRate = 20
 
 var rows = append([]row{
-	{"batch1k", []trial{batch1k}},
-	{"batch16k", []trial{batch16k}},
+	{"batch1k", []trial{{Setting: tight, workload: drain, size: 1 << 10, json: true, clients: 16, batch: 100, batches: 10_000}}},
+	{"batch16k", []trial{{Setting: tight, workload: drain, size: 16 << 10, json: true, clients: 16, batch: 10, batches: 10_000}}},
 	{"batch1k-random", []trial{{Setting: tight, workload: drain, size: 1 << 10, clients: 16, batch: 100, batches: 10_000}}},
 	{"jobs", []trial{{Setting: roomy, workload: jobs, size: smallPayload, clients: 64, rate: 500, idle: 2000}}},
 	{"neighbor", imports(0)},

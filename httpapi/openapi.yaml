@@ -3432,7 +3432,9 @@ components:
       description: A UUID that survives retries, dead-lettering, redrives, moves and restores. It is also the SQS `MessageId`.
       type: string
     RecvRateLimit:
-      description: A token bucket for deliveries, which starts full. Null means no limit. In a request, so does 0 in both fields.
+      description: |
+        The [maximum rate of deliveries](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/queue-settings.md#receive-rate-limit), as a bucket of `burst` tokens that gains one
+        every `intervalMicros`. Null, the default, means no limit. In a request, so does 0 in both fields.
       type: [object, "null"]
       required: [intervalMicros, burst]
       properties:
@@ -3440,8 +3442,9 @@ components:
         burst: { type: integer, minimum: 0, maximum: 1000000 }
     RetryBackoff:
       description: |
-        Exponential backoff with jitter after a nack or an expired lease. Retry n waits between d/2 and d seconds, where
-        d = min(maxSeconds, initialSeconds * 2^(n-1)). `initialSeconds` must not exceed `maxSeconds`. Null removes the backoff.
+        The [wait before a retry](https://github.com/spoolraft/spoolraft/blob/main/docs/guides/retries-and-dead-letters.md#exponential-backoff). It starts at `initialSeconds` and doubles
+        up to `maxSeconds`, which must not be smaller. Each wait is shortened at random by up to half. With null, the default, the queue
+        retries at once.
       type: [object, "null"]
       required: [initialSeconds, maxSeconds]
       properties:
@@ -3451,18 +3454,18 @@ components:
       type: object
       additionalProperties: false
       properties:
-        leaseTimeoutSeconds: { type: integer, minimum: 0, maximum: 31536000, description: "The lease length (visibility timeout). 0 means that leases never expire. The default is 300, or 30 in a cluster bootstrapped by the first release." }
-        maxRetries: { type: integer, minimum: 0, maximum: 65535, description: "The number of retries before a message fails. The default is 10, or 5 in a cluster bootstrapped by the first release." }
-        dedupWindowSeconds: { type: integer, minimum: 0, maximum: 604800, description: "How long deduplication keys are remembered. The default is 0, which rejects sends with a key." }
-        retentionSeconds: { type: integer, minimum: 0, maximum: 31536000, description: "How long a message is kept after it first becomes visible, which is at least 60. With 0, the default, it never expires." }
+        leaseTimeoutSeconds: { type: integer, minimum: 0, maximum: 31536000, description: "How long a lease lasts (the visibility timeout). The default is 300. With 0, leases never expire, and a lost one must be [taken back](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/http-messages.md#requests-with-a-handle)." }
+        maxRetries: { type: integer, minimum: 0, maximum: 65535, description: "How many times a message is retried after a nack or an expired lease before it fails. The default is 10." }
+        dedupWindowSeconds: { type: integer, minimum: 0, maximum: 604800, description: "How long a deduplication key is remembered, counted from the original send. The default is 0, which rejects sends with a key." }
+        retentionSeconds: { type: integer, minimum: 0, maximum: 31536000, description: "How long a message is [kept](https://github.com/spoolraft/spoolraft/blob/main/docs/concepts/message-lifecycle.md#retention) after it first becomes visible. The default is 0, which keeps it until it is settled. Any other value must be at least 60." }
         recvRateLimit: { $ref: "#/components/schemas/RecvRateLimit" }
         paused: { type: boolean, description: "If true, the queue looks empty to receives. Sends, settlements and retention continue." }
         retryBackoff: { $ref: "#/components/schemas/RetryBackoff" }
-        deadLetterQueue: { type: [string, "null"], minLength: 1, maxLength: 128, pattern: "^[A-Za-z0-9_:-]+$", description: "Another existing queue of the spool, to which failed messages move. Null removes it." }
+        deadLetterQueue: { type: [string, "null"], minLength: 1, maxLength: 128, pattern: "^[A-Za-z0-9_:-]+$", description: "Another existing queue of the spool, to which [failed messages move](https://github.com/spoolraft/spoolraft/blob/main/docs/guides/retries-and-dead-letters.md#dead-letter-queues). Null, the default, means none." }
         unlimitedRetries: { type: boolean, description: "If true, `maxRetries` does not apply." }
-        deadLetterExpired: { type: boolean, description: "If true, a message whose retention ends moves to the dead-letter queue instead of being deleted. It requires `deadLetterQueue`. It becomes true when a queue gains one, unless the request sets it, and false when that is removed." }
+        deadLetterExpired: { type: boolean, description: "If true, [expired messages](https://github.com/spoolraft/spoolraft/blob/main/docs/guides/retries-and-dead-letters.md#expired-messages) move to the dead-letter queue instead of being deleted. It becomes true when the queue gains a `deadLetterQueue`, unless that request sets it, and false when that is removed." }
         tenantConcurrency: { type: integer, minimum: 0, maximum: 1000000, description: "The maximum number of leases of each tenant. Messages without a tenant count as one tenant. The default is 0, which means no limit." }
-        coalesce: { type: [string, "null"], pattern: "^(throttle|debounce)$", description: "With `throttle` or `debounce`, a new message replaces the waiting message of its group. It requires `deadLetterQueue`, and cannot change after the queue's creation." }
+        coalesce: { type: [string, "null"], pattern: "^(throttle|debounce)$", description: "With `throttle` or `debounce`, a new message [replaces the waiting message](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/queue-settings.md#coalescing) of its group. It requires `deadLetterQueue`, and is fixed when the queue is created." }
     Settings:
       type: object
       additionalProperties: true

@@ -169,6 +169,21 @@ func TestSettingTableMatchesDocument(t *testing.T) {
 	}
 }
 
+// TestDocumentedDefaults compares a new queue's settings with the defaults that their descriptions state.
+func TestDocumentedDefaults(t *testing.T) {
+	defaults := fields(t, do(newTestServer(t, newLocalBroker()), "PUT", testQueue, ""))["settings"].(map[string]any)
+	for _, name := range settingNames {
+		stated := "<nil>" // Responses omit an unset setting, or give it as null.
+		description := contract().at("components", "schemas", "SettingsPatch", "properties", name).text("description")
+		if number := regexp.MustCompile(`The default is (\d+)`).FindStringSubmatch(description); number != nil {
+			stated = number[1]
+		}
+		if got := defaults[name]; fmt.Sprint(got) != stated && (got != nil || stated != "0") {
+			t.Errorf("%s: the document says that the default is %s, but it is %v", name, stated, got)
+		}
+	}
+}
+
 func TestDocumentIsServed(t *testing.T) {
 	w := do(newTestServer(t, &fakeBroker{}), "GET", "/openapi.yaml", "", "Authorization", "")
 	wantStatus(t, w, 200)

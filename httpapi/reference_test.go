@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -20,20 +19,6 @@ func readFile(t *testing.T, path string) string {
 		t.Fatal(err)
 	}
 	return string(content)
-}
-
-// tableRows returns the cells of a reference page's rows that have this many columns.
-func tableRows(t *testing.T, page string, columns int) (rows [][]string) {
-	t.Helper()
-	for line := range strings.Lines(readFile(t, "../docs/reference/"+page)) {
-		if cells := strings.Split(line, "|"); len(cells) == columns+2 {
-			for i := range cells {
-				cells[i] = strings.TrimSpace(cells[i])
-			}
-			rows = append(rows, cells[1:])
-		}
-	}
-	return rows
 }
 
 // kindsInCode returns each error kind with its HTTP status. The error kinds of channels have status 0,
@@ -79,47 +64,5 @@ func TestDocumentListsEveryKind(t *testing.T) {
 	}
 	for kind := range kinds {
 		t.Errorf("x-errors does not list %s", kind)
-	}
-}
-
-// TestSettingTableMatchesReferencePage compares the documented defaults with a new queue's, and tries both
-// ends of each range.
-func TestSettingTableMatchesReferencePage(t *testing.T) {
-	s := newTestServer(t, newLocalBroker())
-	defaults := fields(t, do(s, "PUT", testQueue, ""))["settings"].(map[string]any)
-	bodies := map[string]string{
-		"retryBackoff.initialSeconds":  `{"retryBackoff":{"initialSeconds":%d,"maxSeconds":604800}}`,
-		"retryBackoff.maxSeconds":      `{"retryBackoff":{"initialSeconds":1,"maxSeconds":%d}}`,
-		"recvRateLimit.intervalMicros": `{"recvRateLimit":{"intervalMicros":%d,"burst":1}}`,
-		"recvRateLimit.burst":          `{"recvRateLimit":{"intervalMicros":1,"burst":%d}}`,
-	}
-	var listed []string
-	for _, row := range tableRows(t, "queue-settings.md", 4) {
-		if !strings.HasPrefix(row[0], "`") {
-			continue
-		}
-		name, standard := strings.Trim(row[0], "`"), strings.ReplaceAll(row[1], ",", "")
-		body, nested := bodies[name]
-		if !nested {
-			listed, body = append(listed, name), `{"`+name+`":%d}`
-			if got := defaults[name]; fmt.Sprint(got) != standard && (got != nil || standard != "null" && standard != "false" && standard != "0") {
-				t.Errorf("%s: the page says that the default is %s, but it is %v", name, standard, got)
-			}
-		}
-		var least, most int64
-		if _, err := fmt.Sscanf(strings.TrimPrefix(strings.ReplaceAll(row[2], ",", ""), "0 or "), "%d to %d", &least, &most); err != nil {
-			if _, number := defaults[name].(float64); number || nested {
-				t.Errorf("%s: the page gives no range", name)
-			}
-			continue
-		}
-		for value, want := range map[int64]int{least - 1: 400, least: 200, most: 200, most + 1: 400} {
-			if w := do(s, "PATCH", testQueue, fmt.Sprintf(body, value)); w.Code != want {
-				t.Errorf("%s of %d: status %d, want %d", name, value, w.Code, want)
-			}
-		}
-	}
-	if slices.Sort(listed); !slices.Equal(listed, slices.Sorted(slices.Values(settingNames))) {
-		t.Errorf("the page lists %v, but the API accepts %v", listed, settingNames)
 	}
 }

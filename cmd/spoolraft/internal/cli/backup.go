@@ -38,15 +38,15 @@ func backupCommand() *cobra.Command {
 		Short: "Back up a running cluster to a file or a stream",
 		Long: `Back up a running cluster to a file. The backup is a consistent snapshot that includes
 every change acknowledged before it started. It is written to a .part file and renamed
-once its checksums match. The next backup replaces a .part file left by a killed command.
+once its checksums match.
 
 Given a directory, the command names the file after the current time. --keep removes older
 backups, and --every repeats the backup until the command is stopped, even after a failure.
-It begins when the newest backup in the directory is that old, so a restart adds none.
+A restart of the command adds no extra backup.
 
-A node may use the same disk, so a backup leaves twice a node's disk reserve free. That is
-2 GiB or more, but at most half the disk. With --keep, older backups give way for that, except
-for the newest. Otherwise the backup fails.
+A node may use the same disk, so a backup fails unless it can leave twice a node's disk reserve
+free. That is 2 GiB or more, but at most half the disk. With --keep, the command removes older
+backups to make room, but never the newest.
 
 Given -, a named pipe or a device, the command streams the backup and prints its summary to
 standard error. A failed stream is incomplete, so check the exit code (in Bash: set -o pipefail).

@@ -53,12 +53,6 @@ loop), which measures maximum throughput. With --rate, operations are scheduled 
 rate (an open loop), which measures the latency that users see. Latency then counts from
 the scheduled time, so a stall counts against every operation that it delayed.
 
---groups spreads the messages over that many ordered groups. A group delivers one message
-at a time, so use more groups than clients to measure throughput.
-
---publish makes send and send-batch publish to a temporary topic, to which all queues
-subscribe. The command then also reports the copies per second.
-
 The command creates its own queues and deletes them afterwards. With --queues it uses
 existing ones, and cycle and wait acknowledge every message that they receive from them.
 
@@ -92,9 +86,9 @@ existing ones, and cycle and wait acknowledge every message that they receive fr
 	flags.DurationVar(&f.config.Warmup, "warmup", 2*time.Second, "how long to run before measuring")
 	flags.IntVar(&f.config.SizeBytes, "size", 256, "payload size in bytes")
 	flags.BoolVar(&f.config.Keyed, "keyed", true, "send each message with a unique deduplication key")
-	flags.IntVar(&f.config.Groups, "groups", 0, "number of ordered groups to send to (0: ungrouped messages)")
+	flags.IntVar(&f.config.Groups, "groups", 0, "number of ordered groups to send to; use more than --clients to measure throughput (0: ungrouped messages)")
 	flags.IntVar(&f.config.Tenants, "tenants", 0, "number of tenants to spread the messages over (0: none)")
-	flags.BoolVar(&f.publish, "publish", false, "publish each message to all queues through a topic")
+	flags.BoolVar(&f.publish, "publish", false, "with send or send-batch, publish each message to all queues through a temporary topic")
 	flags.IntVar(&f.config.Batch, "batch", 100, "messages per send-batch request")
 	flags.BoolVar(&f.jsonBatch, "json-batch", false, "send batches in JSON instead of the binary format")
 	flags.Var(&f.timeout, "timeout", "timeout for one request, not counting a long poll")

@@ -23,8 +23,7 @@ The command lists the group once and retries lost responses itself, so it never 
 later send. Running it again is a new cancellation.
 
 It prints the messages that it cancelled, those that are running, and those that changed
-after the listing, which includes one whose cancellation lost its response. Use
-"spoolraft find --trail" to learn what became of a changed one.`,
+meanwhile. Use "spoolraft find --trail" to learn what became of a changed one.`,
 		GroupID: groupMessages,
 		Example: `  spoolraft cancel reminders --group user-7
   spoolraft cancel invoices --group invoice-42 --tenant acme`,

@@ -218,7 +218,7 @@ func channelStatusCommand() *cobra.Command {
 		Short: "Show the status of a channel on one node",
 		Long: `Show the status of a channel on the node that receives the request. The exit code is 1 if
 the channel is quarantined on that node. The outcomes of past deliveries go to standard error,
-so that a script does not take them for the current state. --json includes them.`,
+or into the output of --json.`,
 		Example: `  spoolraft channel status payments
   spoolraft channel status payments --api http://10.0.0.2:8080/v1`,
 		Args: cobra.ExactArgs(1),

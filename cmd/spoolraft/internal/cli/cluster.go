@@ -51,8 +51,7 @@ func clusterStatusCommand() *cobra.Command {
 		Short: "Show the nodes and how many more can fail",
 		Long: `Show the nodes, how many more can fail, and the age of the last confirmed backup.
 LAG is the number of log entries by which a node trails the leader. CLOCK is how far its
-clock is ahead of the leader's. Of several --api addresses, the command prefers one whose
-node has a leader.
+clock is ahead of the leader's.
 
 The exit code is 0 if a quorum of the voters is healthy and writes are not stalled, and 1
 otherwise. With --wait, it is 0 as soon as every node is healthy and no broken link or

@@ -35,17 +35,14 @@ DIR also gets the cluster's CA and an admin key, so keep it private. To use your
 ca.crt and ca.key there first. The command saves a context for the cluster.
 
 Put the cluster's settings in DIR/settings.yaml. Every run checks them as serve does, and
-copies them into each node's config.yaml. A setting that all those files share moves to
-settings.yaml. A new node also gets every further file that all other nodes have.
+copies them into each node's config.yaml.
 
 The nodes create no cluster by themselves, even after they have all lost their disks. Run
-spoolraft cluster bootstrap on one of them, once. They serve clients with a TLS key that
-cannot join the cluster.
+spoolraft cluster bootstrap on one of them, once.
 
 With --compose, each node also gets a Compose project in DIR/compose. HOST must be an IP
-address of the machine. Later runs keep the --compose options, and rewrite the projects from
-DIR/nodes. The functions of deploy/cluster.sh install and operate both kinds of nodes. See
-docs/operations/maintenance.md.
+address of the machine. Later runs keep the --compose options, and overwrite the projects.
+See docs/operations/maintenance.md for installing and operating the nodes.
 
 Run the command again to add or remove a node, or to issue new certificates, which are valid
 for a year. It updates the addresses in every node's files, so install them all again.

@@ -32,8 +32,7 @@ func peekCommand() *cobra.Command {
 		GroupID:    groupMessages,
 		SuggestFor: []string{"browse", "head", "view"},
 		Long: `Read messages without leasing them, oldest first. This neither delays their delivery
-nor counts a retry. Consumers may receive them at any time. If fewer than --count are
-visible, the command reports the messages in other states.
+nor counts a retry. Consumers may receive them at any time.
 
 --contains searches the payloads of messages in every state, and says how far it got. It
 stops after a million messages, unless --all is given.

@@ -68,12 +68,11 @@ If it is interrupted or cannot print a message, it releases that message.
 
 --ack acknowledges a message as soon as it is printed, even if it is still waiting in a
 pipe. To acknowledge a message only after it has been processed, use "spoolraft work".
-Output to a file is much faster, because it takes up to 1,000 messages at a time. If the
-command is killed, that many can be delivered again.
+If the output is a file, the command takes up to 1,000 messages at a time. If it is killed,
+that many can be delivered again.
 
-A rate limit is waited out within --wait. If fewer than --count messages arrive, the command
-reports what the queue still holds. An ordered group delivers no more than --per-group
-messages until those are settled.
+The command waits for the queue's rate limit, for up to --wait. An ordered group delivers
+no more than --per-group messages until those are settled.
 
 Exits with code 3 if no message arrived. With --follow, it continues until it is
 interrupted, and waits for a cluster that is unreachable.

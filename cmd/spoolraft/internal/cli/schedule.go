@@ -63,9 +63,8 @@ func schedulePutCommand() *cobra.Command {
 for each tick. An existing schedule keeps its pause, and without --replace also its omitted
 options and payload.
 
-The payload is the argument or a file. On Linux, it can also be piped to this command. Standard
-input that the command only inherits, as in a loop, or that is silent for three seconds, is
-read only with --file -. See docs/guides/recurring-jobs.md.`,
+The payload is the argument or a file. To read it from standard input, give --file -.
+See docs/guides/recurring-jobs.md.`,
 		Example: `  spoolraft schedule put nightly --cron '30 2 * * *' --time-zone Europe/Berlin --queue reports 'sales'
   spoolraft schedule put poll --every 10s --topic feeds --missed all`,
 		Args: cobra.RangeArgs(1, 2),

@@ -33,17 +33,15 @@ func sendCommand() *cobra.Command {
 
 If a response is lost, the command retries for --retry-for, and stores each message once.
 With --dedup-key (an idempotency key), that also holds if you run it again within the
-queue's deduplication window, which should be longer than --retry-for. A single send with
-a key leaves a silent node after 5 seconds, and any other after 30. Without a key,
---batch or --retry-for, the command fails at once if no node accepts a connection. Until
-an upgrade from 0.10.0 is finished, only a message with a key is retried if it may be stored.
+queue's deduplication window, which should be longer than --retry-for. Without a key,
+--batch or --retry-for, the command fails at once if no node accepts a connection. Until an
+upgrade from 0.10.0 is finished, only a send with a key is retried after a lost response.
 
 --lines sends each non-blank line as a message. --batch sends the items of a JSON batch,
 {"items": [{"payload": "hello"}]}, or the output of recv --json. In both, --dedup-key
 names the import, and each message gets a key derived from its content. You can then
-correct the file and import it again without losing or duplicating a message. Unless you
-give --retry-for or --timeout, an import also repeats a request that timed out, if less
-than half of the window has passed. See docs/guides/imports.md.
+correct the file and import it again without losing or duplicating a message.
+See docs/guides/imports.md.
 
 ` + exitCodesHelp,
 		Example: `  spoolraft send jobs 'hello'

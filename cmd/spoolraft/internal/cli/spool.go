@@ -83,8 +83,7 @@ func spoolUpdateCommand() *cobra.Command {
 values. A quota below the current usage rejects new sends and deletes nothing. A shorter
 --max-retention, however, applies immediately to stored messages too, and needs --force.
 
-A suspended spool rejects every request for its queues and messages. Its messages are
-kept until their retention ends.`,
+A suspended spool keeps its messages, but any retention keeps running.`,
 		Example: `  spoolraft spool update default --max-messages 5000000
   spoolraft spool update team-a --suspend
   spoolraft spool update team-a --suspend=false`,

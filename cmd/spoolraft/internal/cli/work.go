@@ -49,10 +49,9 @@ The command's exit code settles the message:
   other  nack: the message is retried after a backoff, while it has retries left
 The end of the command's standard error is stored as the failure reason.
 
-The message is settled when the processes that the command started have ended too. On Linux,
-output filters, like the gzip of "exec > >(gzip > FILE)", get as long as they need. Background
-jobs that the command did not wait for are stopped after --linger. A message is never acked
-if the worker has stopped one of its processes: an exit with 0 then counts like 65.
+The message is settled when the processes that the command started have ended too. Background
+jobs that the command did not wait for are stopped after --linger, and an exit with 0 then
+counts like 65.
 
 These variables describe the message, and are empty if they do not apply:
   SPOOLER_SPOOL, SPOOLER_QUEUE, SPOOLER_MESSAGE_ID, SPOOLER_MESSAGE_RETRIES,
@@ -66,10 +65,8 @@ With --url, each message is posted to a service instead, and the status settles 
   2xx    ack
   422    fail
   other  nack, with the delay in Retry-After if there is one
-A refusal, such as 429, 503 or no connection, uses no retry, and many in a row slow the worker
-to ten requests a second. While every request fails, other failures use retries only slowly.
-Redirects are not followed. If SPOOLER_WEBHOOK_SECRET is set, requests are signed as Standard
-Webhooks.
+A refusal, such as 429, 503 or no connection, uses no retry. If SPOOLER_WEBHOOK_SECRET is set,
+requests are signed as Standard Webhooks. See docs/guides/http-workers.md.
 
 The first signal stops receiving and lets running jobs finish. A second signal, or the
 end of --drain-timeout, stops them and releases their messages without counting a retry.

@@ -81,7 +81,7 @@ cluster that are gone for good.
 Keep the command out of startup scripts. After the loss of all disks it would create an
 empty cluster, which knows no deduplication keys, before you can restore a backup.
 
-Exit codes: 0 the node is in a cluster. 1 it is not, and the request is withdrawn.`,
+If the node is in no cluster after --wait, the command withdraws its request and exits with 1.`,
 		Example: `  spoolraft cluster bootstrap --data /var/lib/spoolraft`,
 		Args:    cobra.NoArgs,
 	}

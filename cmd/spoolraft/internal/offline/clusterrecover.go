@@ -37,14 +37,12 @@ term. If the terms are equal, choose the highest entry.
 Pass over a node that was still fetching payloads: its directory lists them as missing.
 
 With --` + flagAccept + `, it turns the directory into that of a new one-node cluster.
-The old data is kept in DIR/replaced-TIME, and no node starts on it. The two share the payload
-files, so the recovery needs little free space. Run cluster reset on every other node, and
-then start all nodes as before. After a crash, run the command again.
+It keeps the old data in DIR/replaced-TIME, and needs little free space. Run cluster reset on
+every other node, and then start all nodes as before. After a crash, run the command again.
 
 Messages whose payloads are damaged are listed, and the rest is recovered without them.
 
-Exit codes: 0 recovered. 1 the directory cannot be used, and nothing was changed.
-2 invalid arguments, or --` + flagAccept + ` is missing.`,
+The exit code is 1 if the directory cannot be used, and 2 if --` + flagAccept + ` is missing.`,
 		Example: `  spoolraft cluster recover --data /var/lib/spoolraft
   spoolraft cluster recover --data /var/lib/spoolraft --` + flagAccept,
 		Args: cobra.NoArgs,

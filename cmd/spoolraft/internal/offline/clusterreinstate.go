@@ -21,13 +21,10 @@ After a reset, the command moves the old data back, unless the node has joined a
 It undoes a restore or a recovery in the same way, while the node waits or has not been started.
 
 First stop any other process that runs as this node, and start every other member that
-you can. The members check the node again when it starts. They disregard any start of
-a copy, but it retires again if its log lacks entries that it had applied, or
-if another process is running in its place. A removed node cannot be reinstated.
-See docs/operations/recovery.md.
+you can. The members check the node again when it starts, and it may retire again.
+A removed node cannot be reinstated. See docs/operations/recovery.md.
 
-Exit codes: 0 the directory is not retired any more, or never was. 1 nothing was changed,
-because the directory cannot be used or, with --strict, there is nothing to undo. 2 invalid arguments.`,
+The exit code is 1 if the directory cannot be used.`,
 		Example: `  spoolraft cluster reinstate --data /var/lib/spoolraft`,
 		Args:    cobra.NoArgs,
 	}, func(c *cobra.Command, data string) error {

@@ -44,17 +44,15 @@ func debugLogCommand() *cobra.Command {
 order. The node must be stopped, and the directory is not changed. Damaged parts are
 reported, and the rest is printed.
 
-With --replay, the log is applied to the newest snapshot before the requested entries.
-Each command is printed with its result, and each entry with a digest of the state after
-it. Two nodes whose digests differ at the same index have different states. If the start
-of the log was compacted, there are no results before the end of the oldest snapshot.
-A replay to the end of the log also checks every payload file, and names damaged messages.
+With --replay, each command is printed with its result, and each entry with a digest of the
+state after it. Two nodes whose digests differ at the same index have different states. If the
+log was compacted, results begin after the oldest snapshot. A replay to the end of the log
+also checks every payload file, and names damaged messages.
 
 For a payload, the command prints its length and the first 8 bytes of its SHA-256 in hex.
---payloads prints the payload too. The last entries of a log may be uncommitted. With
---json, each entry is one line, and the last line is a summary.
+The last entries of a log may be uncommitted.
 
-Exit codes: 0 the directory is intact. 1 it is damaged or unreadable. 2 invalid arguments.`,
+The exit code is 1 if the directory is damaged or unreadable.`,
 		Example: `  spoolraft debug log /var/lib/spoolraft
   spoolraft debug log data/1 --replay --from 1200 --to 1210
   spoolraft debug log data/1 --replay --json | jq 'select(.kind == "batch") | .commands[]'`,
@@ -76,7 +74,7 @@ Exit codes: 0 the directory is intact. 1 it is damaged or unreadable. 2 invalid 
 	flags.Uint64Var(&f.to, "to", 0, "index of the last entry to print (default: the end of the log)")
 	flags.BoolVar(&f.replay, "replay", false, "replay the log and print the result of each command")
 	flags.BoolVar(&f.payloads, "payloads", false, "print payloads")
-	flags.BoolVar(&f.json, "json", false, "print one line of JSON per entry")
+	flags.BoolVar(&f.json, "json", false, "print one line of JSON per entry, and then one with a summary")
 	return c
 }
 

@@ -122,31 +122,23 @@ func restoreCommand() *cobra.Command {
 		Short: "Create a new cluster from a backup",
 		Long: `Create a new cluster from a backup. The command writes the data directory of the first
 node. Start that node with the same --data, then start the others with empty directories.
-With -, the backup is read from standard input. If root runs the command, the files get the
-owner of the directory.
+With -, the backup is read from standard input.
 
 Messages, deduplication keys, spools and channels are restored as of the backup. Delays
 and retention periods that have ended since take effect when the node starts. All leases
-end, and their messages are delivered again. The new cluster has its own ID and secret,
-and its message IDs continue far above those in the backup.
+end, and their messages are delivered again.
 
 The node serves only if it finds no other cluster at its --join addresses. Its channels use the
 same Kafka groups, Redis keys and HTTP servers as the old cluster's, and the command lists them.
-For a drill, give --isolated. That copy is a single node that reaches none of them, and ignores
---join, --peer and --gossip.
+For a drill, give --isolated, which makes a single node that reaches none of them.
 
-API keys revoked since the backup become valid again. The command lists the keys that it
-restores. With --without-keys it omits them, and only the nodes' --keys files apply.
+API keys revoked since the backup become valid again, unless you give --without-keys.
 
-The command needs about as much free disk space as the backup's size, and checks that first
-unless it reads from a pipe. Its error says how to make room. It needs no more memory than
-the node will. If it is interrupted, it removes what it has written.
+The command needs about as much free disk space as the backup's size.
 
 To replace a cluster in place, stop all its nodes, restore with --force on one, run cluster
 reset on the others, and start them all as before. The old data is kept in DIR/replaced-TIME,
-and no node starts on it. After a crash, run the command again.
-
-Exit codes: 0 if the backup was restored; 1 if it was not.`,
+and no node starts on it. After a crash, run the command again.`,
 		Example: `  spoolraft restore cluster.backup --node-id n1 --data /var/lib/spoolraft
   spoolraft backup - | spoolraft restore - --isolated --node-id drill --data drill`,
 		Args: cobra.ExactArgs(1),

@@ -29,28 +29,34 @@ type command struct {
 	Description string
 	Continued   *command // the earlier command whose description ends with the same paragraph
 	Options     []option
-	Shared      []sharedOptions
+	Shared      []sharedOption
 	Common      []option // the flags of cliPage.Common that the command takes; nil if it takes all of them, or all but --spool
 }
 
-// sharedOptions are flags that the section of an earlier command describes.
-type sharedOptions struct {
-	Owner   *command
-	Options []option
+// sharedOption is a flag that the section of another command describes.
+type sharedOption struct {
+	Name  string
+	Owner *command
 }
 
 func (c *command) Anchor() string { return strings.ReplaceAll(c.CommandPath(), " ", "-") }
 
 func (c *command) Path() string { return strings.TrimPrefix(c.CommandPath(), c.Root().Name()+" ") }
 
-// FirstExample returns the command's first example that contains a flag. An example without flags would
-// add nothing to the usage line.
+// Synopsis returns the usage line without "[flags]", because the section lists the flags.
+func (c *command) Synopsis() string { return strings.TrimSuffix(c.UseLine(), " [flags]") }
+
+// FirstExample returns the command's first example that contains a flag, if the command has several flags.
+// Any other example would add nothing to the usage line and the list of flags.
 func (c *command) FirstExample() string {
+	if len(c.Options)+len(c.Shared) < 2 {
+		return ""
+	}
 	return regexp.MustCompile(`(?m)^  ` + c.CommandPath() + `.* --(.*\\\n)*.*`).FindString(c.Example)
 }
 
 var (
-	flagName = regexp.MustCompile(`--[a-z][a-z-]*`)
+	flagName = regexp.MustCompile(`--[a-z][a-z-]*(=false)?`)
 	markdown = strings.NewReplacer("|", `\|`, "<", "&lt;", `\`, `\\`, "*", `\*`)
 )
 
@@ -91,13 +97,14 @@ func (p *cliPage) addCommands(parent *cobra.Command) {
 	}
 }
 
-// addAllOptions describes each flag in the first section that has it, except that send comes first: publish follows it.
+// addAllOptions describes each flag in the first section that has it. The commands send and serve count as first,
+// because publish and dev borrow their flags.
 func (p *cliPage) addAllOptions() {
-	send := p.find(func(c *command) bool { return c.Path() == "send" })
-	p.addOptions(send)
-	for _, c := range p.Commands {
-		if c != send {
-			p.addOptions(c)
+	for _, first := range []bool{true, false} {
+		for _, c := range p.Commands {
+			if first == (c.Path() == "send" || c.Path() == "serve") {
+				p.addOptions(c)
+			}
 		}
 	}
 }
@@ -107,16 +114,13 @@ func (p *cliPage) addAllOptions() {
 func (p *cliPage) addOptions(c *command) {
 	for _, o := range optionsOf(c.Command) {
 		owner := p.find(func(earlier *command) bool { return slices.Contains(earlier.Options, o) })
-		i := slices.IndexFunc(c.Shared, func(s sharedOptions) bool { return s.Owner == owner })
 		switch {
 		case slices.Contains(p.Common, o):
 			c.Common = append(c.Common, o)
 		case owner == nil:
 			c.Options = append(c.Options, o)
-		case i < 0:
-			c.Shared = append(c.Shared, sharedOptions{owner, []option{o}})
 		default:
-			c.Shared[i].Options = append(c.Shared[i].Options, o)
+			c.Shared = append(c.Shared, sharedOption{o.Name, owner})
 		}
 	}
 	if len(c.Common) == 0 && !c.HasSubCommands() {

@@ -45,7 +45,9 @@ type devConfig struct {
 	queues string
 	sqs    settings.SQS
 
-	fixture bool // whether a test fixture has started this process
+	// fixture is set by SPOOLRAFT_DEV_FIXTURE=1, with which the clients' test fixtures start this process.
+	// The cluster then prints only its first address, and stops when its standard input closes.
+	fixture bool
 }
 
 func devCommand() *cobra.Command {
@@ -61,10 +63,7 @@ channels and schedules are printed to standard error.
 --faults enables fault injection (see spoolraft faults). All nodes share the fault rules,
 and --data keeps them across restarts.
 
-If OTEL_EXPORTER_OTLP_ENDPOINT is set to a URL, traces are exported there.
-
-Test fixtures set SPOOLRAFT_DEV_FIXTURE=1. The cluster then prints only its first address,
-and stops when its standard input closes.`,
+If OTEL_EXPORTER_OTLP_ENDPOINT is set to a URL, traces are exported there.`,
 		Example: `  spoolraft dev
   spoolraft dev --nodes 3
   spoolraft dev --faults

@@ -45,12 +45,10 @@ A node whose --peer or --gossip is not on loopback starts only with --peer-tls a
 SIGTERM and SIGINT start a graceful shutdown: the node transfers leadership, stops
 accepting requests, ends long polls, finishes running channel deliveries and closes its
 log. A second signal exits immediately, which also loses no acknowledged data. Key and
-certificate files are reloaded within seconds of a change, or on SIGHUP. A node that was
-removed from its cluster exits with code 6, and does so again if it is restarted on the
-same directory.
+certificate files are reloaded within seconds of a change, or on SIGHUP.
 
 A node stays within --memory. While a node is full, the cluster rejects sends but continues
-to serve receives and acknowledgements. GOGC defaults to 75.
+to serve receives and acknowledgements.
 
 If OTEL_EXPORTER_OTLP_ENDPOINT is set to a URL, traces are exported over OTLP/HTTP.
 OTEL_TRACES_SAMPLER configures sampling.`,

@@ -77,7 +77,7 @@ const (
 	// image.
 	DefaultQueues = "/etc/spooler/queues.d"
 	// QueuesUsage describes --queues.
-	QueuesUsage = "`directory` with one NAME.yaml or NAME.yml file for each queue, and one NAME.topic.yaml for each topic, to create if it is missing, and one NAME.schedule.yaml for each schedule (default " + DefaultQueues + ", if it exists)"
+	QueuesUsage = "`directory` whose files declare queues (NAME.yaml or NAME.yml), topics (NAME.topic.yaml) and schedules (NAME.schedule.yaml); existing queues and topics stay unchanged (default " + DefaultQueues + ", if it exists)"
 )
 
 // invalidError describes an invalid configuration in one line.

@@ -1,7 +1,7 @@
 """Client and worker for the spoolraft message queue.
 
-A message with a deduplication key is retried until its outcome is known, and is stored once. A request that could take
-effect twice is retried only if it certainly had no effect. Every error says what became of the requested change.
+A send is retried until its outcome is known, and stores its message once. A request that could take effect twice is
+retried only if it certainly had no effect. Every error says what became of the requested change.
 """
 
 from ._async_client import AsyncClient

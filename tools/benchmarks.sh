@@ -35,7 +35,7 @@ measure() {
     build_drivers
     compare "$ours,nats" -rows "${ROWS:-more/*}" -warmup 400ms -duration 1s
     ;;
-  bulk) compare "$ours,$others" -rows neighbor -chart "$out/throughput.svg" ;;
+  bulk) compare "$ours,$others" -rows neighbor -rounds 2 -chart "$out/throughput.svg" ;;
   latency) compare "$ours,$others" -rows jobs -duration 5s ;;
   singles) compare "$ours,nats" -rows loopback,lazy -warmup 400ms -duration 2s ;;
   short-rounds)
@@ -48,15 +48,13 @@ measure() {
     ;;
   failover) compare spoolraft,nats -rows kill,freeze -duration 30s ;;
   restarts)
-    for kind in keyed plain priority time group; do
+    for kind in keyed group; do
       echo "$kind:"
       rm -rf "$out/data"
       test/restart/restart.py "$out/spoolraft" "$out/data" --memory 2GiB --messages 1000000 --kind $kind
     done
     rm -r "$out/data"
-    make -s measure-recovery ARGS='-count 3'
     ;;
-  schedules) TEST_TIER=ci go test ./cmd/spoolraft -run '^$' -bench Schedules/100000 -benchtime 1x ;;
   *)
     echo "There is no section \"$1\". tools/benchmarks.sh lists them." >&2
     return 2
@@ -64,6 +62,6 @@ measure() {
   esac
 }
 
-for section in ${SECTIONS:-clients shapes bulk latency singles failover restarts schedules}; do
+for section in ${SECTIONS:-clients shapes bulk latency singles failover restarts}; do
   measure "$section" | tee "$out/$section.txt"
 done

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -178,8 +179,47 @@ func TestDocumentedDefaults(t *testing.T) {
 		if number := regexp.MustCompile(`The default is (\d+)`).FindStringSubmatch(description); number != nil {
 			stated = number[1]
 		}
-		if got := defaults[name]; fmt.Sprint(got) != stated && (got != nil || stated != "0") {
+		got := defaults[name]
+		omittedZero := got == nil && stated == "0"
+		if fmt.Sprint(got) != stated && !omittedZero {
 			t.Errorf("%s: the document says that the default is %s, but it is %v", name, stated, got)
+		}
+	}
+}
+
+// TestDocumentedRanges tries both ends of the range of each numeric setting, and the values just outside it.
+func TestDocumentedRanges(t *testing.T) {
+	type field struct {
+		schema *element
+		body   string
+	}
+	schemas := contract().at("components", "schemas")
+	numbers := map[string]field{
+		"initialSeconds": {schemas.at("RetryBackoff", "properties", "initialSeconds"), `{"retryBackoff":{"initialSeconds":%d,"maxSeconds":604800}}`},
+		"maxSeconds":     {schemas.at("RetryBackoff", "properties", "maxSeconds"), `{"retryBackoff":{"initialSeconds":1,"maxSeconds":%d}}`},
+		"intervalMicros": {schemas.at("RecvRateLimit", "properties", "intervalMicros"), `{"recvRateLimit":{"intervalMicros":%d,"burst":1}}`},
+		"burst":          {schemas.at("RecvRateLimit", "properties", "burst"), `{"recvRateLimit":{"intervalMicros":1,"burst":%d}}`},
+	}
+	for _, name := range settingNames {
+		if schema := schemas.at("SettingsPatch", "properties", name); schema.text("type") == "integer" {
+			numbers[name] = field{schema, `{"` + name + `":%d}`}
+		}
+	}
+	// The schemas of these fields allow 0, which turns the setting off. Their descriptions give the rest.
+	leastIfOn := map[string]string{"retentionSeconds": "60", "intervalMicros": "1", "burst": "1"}
+
+	s := newTestServer(t, newLocalBroker())
+	wantStatus(t, do(s, "PUT", testQueue, ""), 201)
+	for name, f := range numbers {
+		var least, most int64
+		bounds := cmp.Or(leastIfOn[name], f.schema.text("minimum")) + " " + f.schema.text("maximum")
+		if _, err := fmt.Sscan(bounds, &least, &most); err != nil {
+			t.Fatalf("%s: the document gives no range: %v", name, err)
+		}
+		for value, want := range map[int64]int{least - 1: 400, least: 200, most: 200, most + 1: 400} {
+			if w := do(s, "PATCH", testQueue, fmt.Sprintf(f.body, value)); w.Code != want {
+				t.Errorf("%s of %d: status %d, want %d", name, value, w.Code, want)
+			}
 		}
 	}
 }

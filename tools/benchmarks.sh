@@ -31,7 +31,7 @@ measure() {
     build_drivers
     compare "$ours,nats" -rows "${ROWS:-main/*}" -rounds 5 -warmup 400ms -duration 1.5s
     ;;
-  shapes)
+  more-clients)
     build_drivers
     compare "$ours,nats" -rows "${ROWS:-more/*}" -warmup 400ms -duration 1s
     ;;
@@ -62,6 +62,6 @@ measure() {
   esac
 }
 
-for section in ${SECTIONS:-clients shapes bulk latency singles failover restarts}; do
+for section in ${SECTIONS:-clients more-clients bulk latency singles failover restarts}; do
   measure "$section" | tee "$out/$section.txt"
 done

@@ -62,7 +62,7 @@ type trial struct {
 }
 
 func (t trial) runsOn(s system.System) bool {
-	if t.title != "" && !s.HasDrivers {
+	if t.workload == driven && !s.HasDrivers {
 		return false
 	}
 	omits := func(o system.Operation) bool { return s.Omits != nil && s.Omits(t.Setting, o) }

@@ -100,12 +100,16 @@ func (p *cliPage) addCommands(parent *cobra.Command) {
 // addAllOptions describes each flag in the first section that has it. The commands send and serve count as first,
 // because publish and dev borrow their flags.
 func (p *cliPage) addAllOptions() {
-	for _, first := range []bool{true, false} {
-		for _, c := range p.Commands {
-			if first == (c.Path() == "send" || c.Path() == "serve") {
-				p.addOptions(c)
-			}
+	var others []*command
+	for _, c := range p.Commands {
+		if lendsFlags := c.Path() == "send" || c.Path() == "serve"; lendsFlags {
+			p.addOptions(c)
+		} else {
+			others = append(others, c)
 		}
+	}
+	for _, c := range others {
+		p.addOptions(c)
 	}
 }
 

@@ -3433,7 +3433,7 @@ components:
       type: string
     RecvRateLimit:
       description: |
-        The [maximum rate of deliveries](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/queue-settings.md#receive-rate-limit), as a bucket of `burst` tokens that gains one
+        The [maximum rate of deliveries](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/queue-settings.md#receive-rate-limit), as a bucket of `burst` tokens that starts full and gains one
         every `intervalMicros`. Null, the default, means no limit. In a request, so does 0 in both fields.
       type: [object, "null"]
       required: [intervalMicros, burst]
@@ -3463,7 +3463,7 @@ components:
         retryBackoff: { $ref: "#/components/schemas/RetryBackoff" }
         deadLetterQueue: { type: [string, "null"], minLength: 1, maxLength: 128, pattern: "^[A-Za-z0-9_:-]+$", description: "Another existing queue of the spool, to which [failed messages move](https://github.com/spoolraft/spoolraft/blob/main/docs/guides/retries-and-dead-letters.md#dead-letter-queues). Null, the default, means none." }
         unlimitedRetries: { type: boolean, description: "If true, `maxRetries` does not apply." }
-        deadLetterExpired: { type: boolean, description: "If true, [expired messages](https://github.com/spoolraft/spoolraft/blob/main/docs/guides/retries-and-dead-letters.md#expired-messages) move to the dead-letter queue instead of being deleted. It becomes true when the queue gains a `deadLetterQueue`, unless that request sets it, and false when that is removed." }
+        deadLetterExpired: { type: boolean, description: "If true, [expired messages](https://github.com/spoolraft/spoolraft/blob/main/docs/guides/retries-and-dead-letters.md#expired-messages) move to the dead-letter queue instead of being deleted. It requires `deadLetterQueue`. It becomes true when the queue gains one, unless that request sets it, and false when that is removed." }
         tenantConcurrency: { type: integer, minimum: 0, maximum: 1000000, description: "The maximum number of leases of each tenant. Messages without a tenant count as one tenant. The default is 0, which means no limit." }
         coalesce: { type: [string, "null"], pattern: "^(throttle|debounce)$", description: "With `throttle` or `debounce`, a new message [replaces the waiting message](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/queue-settings.md#coalescing) of its group. It requires `deadLetterQueue`, and is fixed when the queue is created." }
     Settings:

@@ -1,6 +1,6 @@
 """Client and worker for the spoolraft message queue.
 
-A send is retried until its outcome is known, and stores its message once. A request that could take effect twice is
+A send is retried after a lost response, and stores its message once. A request that could take effect twice is
 retried only if it certainly had no effect. Every error says what became of the requested change.
 """
 

@@ -46,9 +46,9 @@ class Worker:
     a backoff while it has retries left. The exception's text is stored as the failure reason. Delivery is at least
     once, so the handler must be idempotent. All times are in seconds.
 
-    `timeout` limits one call of the handler, and counts as a retry. `drain_timeout` is how long handlers may continue
-    at shutdown. `lease` replaces the queue's lease timeout, which is how long the messages of a crashed worker wait.
-    `backoff` returns the delay before a retry, given the delivery and the exception.
+    `timeout` limits one call of the handler, and a call that exceeds it uses a retry. `drain_timeout` is how long
+    handlers may continue at shutdown. `lease` replaces the queue's lease timeout, which is how long the messages of a
+    crashed worker wait. `backoff` returns the delay before a retry, given the delivery and the exception.
 
     Unless `prefetch` is false, a worker with a quick handler also leases the messages that it will start in a moment.
     """

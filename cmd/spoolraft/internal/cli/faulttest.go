@@ -64,7 +64,7 @@ producer's port or database from it.
 
 --api or --context selects a running cluster that has --faults; SPOOLER_API does not. The
 test then removes its own queues and rules afterwards, and kills no node. The cases
-refuse and all close a node's port for every client.
+"refuse" and "all" close a node's port for every client.
 
 The exit code is 0 if every case that applies has passed, and 1 otherwise.`,
 		Example: `  spoolraft faults test --sent orders.txt -- python3 producer.py

@@ -133,11 +133,12 @@ var lastPort = func() *atomic.Uint32 {
 }()
 
 // FreeAddress returns a loopback address that is free for both TCP and UDP. Its port is below the
-// ephemeral range, so no outgoing connection can take it. Until the test ends, it holds the port's lock.
+// ephemeral range, so no outgoing connection can take it, and above 10080, the highest that browsers refuse.
+// Until the test ends, it holds the port's lock.
 func FreeAddress(t testing.TB) string {
 	t.Helper()
 	for range 5000 {
-		port := int(10_000 + lastPort.Add(1)%20_000)
+		port := int(10_100 + lastPort.Add(1)%19_900)
 		address := fmt.Sprint("127.0.0.1:", port)
 		reservation, err := lockPort(port)
 		if err != nil {

@@ -19,7 +19,7 @@ type historian struct {
 	raft    *raftview.View
 	mesh    *mesh.Mesh
 	ready   func() error
-	read    func(context.Context, fsm.Query) (fsm.QueryResult, error) // queries this node's own state
+	read    func(context.Context, *fsm.Query, *fsm.QueryResult) error // queries this node's own state
 }
 
 // run samples the statistics until stop is closed. It takes no sample while the node is catching up or
@@ -86,7 +86,8 @@ func (h *historian) local(ctx context.Context, q history.Query) (history.Result,
 	if _, ok := h.replica.Sealer(); !ok {
 		return history.Result{}, fsm.ErrNoState
 	}
-	now, err := h.read(ctx, fsm.Query{Kind: fsm.QueryStats, Spool: q.Spool, Names: q.Queues, Limit: max(1, len(q.Queues))})
+	var now fsm.QueryResult
+	err := h.read(ctx, &fsm.Query{Kind: fsm.QueryStats, Spool: q.Spool, Names: q.Queues, Limit: max(1, len(q.Queues))}, &now)
 	if err != nil || now.Code != fsm.CodeOK {
 		return history.Result{}, err
 	}

@@ -105,7 +105,8 @@ func TestTheLeaderKnowsWhatAFollowerHasAnswered(t *testing.T) {
 		"a retry is a duplicate":      do(keyed("q", "k", "x"), fsm.CodeDuplicate),
 		"a receive finds the message": do(fsm.Command{Op: fsm.OpReceive, Spool: fsm.DefaultSpool, Queue: "q"}, fsm.CodeOK),
 		"a read counts the message": func(t *testing.T, a *Node, _ fsm.Result) {
-			got, err := a.readOnce(within(t), fsm.Query{Kind: fsm.QueryStats, Spool: fsm.DefaultSpool, Names: []string{"q"}, Limit: 1})
+			var got fsm.QueryResult
+			err := a.readOnce(within(t), &fsm.Query{Kind: fsm.QueryStats, Spool: fsm.DefaultSpool, Names: []string{"q"}, Limit: 1}, &got)
 			if err != nil || len(got.Queues) != 1 || got.Queues[0].Stats.Total != 1 {
 				t.Errorf("got %+v, %v", got.Queues, err)
 			}

@@ -15,6 +15,9 @@ import (
 	"github.com/spoolraft/spoolraft/fsm/permit"
 )
 
+// A query and its result take over a kilobyte, and each call that passes them by value adds copies to the stack of a
+// request. The unexported functions therefore take a pointer to the query, and fill in a result that the caller owns.
+
 const maxHeavyReads = 8 // limits concurrent expensive queries, each of which holds a copy-on-write view of the state (an [fsm.Image])
 
 // Read runs a linearizable query: it sees every change that was acknowledged before the read
@@ -23,14 +26,16 @@ func (n *Node) Read(ctx context.Context, q fsm.Query) (fsm.QueryResult, error) {
 	ctx, cancel := n.withDeadline(ctx)
 	defer cancel()
 	holder := permit.Of(ctx)
-	if holder == nil {
-		return n.readAtLeader(ctx, q)
-	}
 	for {
-		q.Permit = holder.Permit()
-		a, err := n.readAtLeader(ctx, q)
-		if err != nil || a.Code != fsm.CodeStalePermit {
-			return a, err
+		if holder != nil {
+			q.Permit = holder.Permit()
+		}
+		var a fsm.QueryResult
+		if err := n.readAtLeader(ctx, &q, &a); err != nil {
+			return fsm.QueryResult{}, err
+		}
+		if holder == nil || a.Code != fsm.CodeStalePermit {
+			return a, nil
 		}
 		if err := permit.Renew(ctx); err != nil {
 			return fsm.QueryResult{}, err
@@ -39,29 +44,29 @@ func (n *Node) Read(ctx context.Context, q fsm.Query) (fsm.QueryResult, error) {
 }
 
 // readAtLeader runs a query at the leader, and waits for one if necessary.
-func (n *Node) readAtLeader(ctx context.Context, q fsm.Query) (fsm.QueryResult, error) {
+func (n *Node) readAtLeader(ctx context.Context, q *fsm.Query, a *fsm.QueryResult) error {
 	again := raftview.NewBackoff()
 	for begun := time.Now(); ; {
 		if !n.life.Requests().Enter() {
-			return fsm.QueryResult{}, fsm.ErrClosed
+			return fsm.ErrClosed
 		}
 		changed := n.raft.Changed()
-		a, err := n.readOnce(ctx, q)
+		err := n.readOnce(ctx, q, a)
 		n.life.Requests().Exit()
 		if err == nil {
-			return a, nil
+			return nil
 		}
 		if ctx.Err() != nil {
-			return a, propose.Cancelled(ctx)
+			return propose.Cancelled(ctx)
 		}
 		if err == repair.ErrUnread {
-			return a, err
+			return err
 		}
 		if time.Since(begun) > n.cfg.tuning.leaderWait {
-			return a, n.readFailure(err)
+			return n.readFailure(err)
 		}
 		if !again.Wait(ctx, changed) {
-			return a, propose.Cancelled(ctx)
+			return propose.Cancelled(ctx)
 		}
 	}
 }
@@ -87,33 +92,38 @@ func (n *Node) ReadStale(ctx context.Context, q fsm.Query) (fsm.QueryResult, err
 	if n.Rules() < n.versions.Floor() {
 		return fsm.QueryResult{}, fsm.ErrNoState
 	}
-	return n.readLocal(ctx, q)
+	var a fsm.QueryResult
+	if err := n.readLocal(ctx, &q, &a); err != nil {
+		return fsm.QueryResult{}, err
+	}
+	return a, nil
 }
 
 // readOnce makes one attempt to run a query at the leader, which may be this node.
-func (n *Node) readOnce(ctx context.Context, q fsm.Query) (fsm.QueryResult, error) {
+func (n *Node) readOnce(ctx context.Context, q *fsm.Query, a *fsm.QueryResult) error {
 	if n.raft.Serving() {
 		if !n.confirmer.Await(ctx) {
-			return fsm.QueryResult{}, fsm.ErrNoLeader
+			return fsm.ErrNoLeader
 		}
-		return n.readLocal(ctx, q)
+		return n.readLocal(ctx, q, a)
 	}
 	l := n.leaderLink()
 	if l == nil {
-		return fsm.QueryResult{}, fsm.ErrNoLeader
+		return fsm.ErrNoLeader
 	}
-	return readOver(ctx, l, q)
+	return readOver(ctx, l, q, a)
 }
 
 // readOver sends a query over the link to the leader, and waits for the result.
-func readOver(ctx context.Context, l *peer.Link, q fsm.Query) (fsm.QueryResult, error) {
+func readOver(ctx context.Context, l *peer.Link, q *fsm.Query, a *fsm.QueryResult) error {
 	behind := &fsm.BehindError{Nodes: []string{l.Peer.Node()}}
 	if !mesh.SupportsVersion(l, q.Needs()) {
-		return fsm.QueryResult{}, behind
+		return behind
 	}
-	doc, err := json.Marshal(q)
+	doc, err := json.Marshal(*q) // Passing the pointer would move the query of every read to the heap.
 	if err != nil {
-		return fsm.QueryResult{Code: fsm.CodeInvalidCommand}, nil
+		*a = fsm.QueryResult{Code: fsm.CodeInvalidCommand}
+		return nil
 	}
 	type reply struct {
 		a   fsm.QueryResult
@@ -133,10 +143,11 @@ func readOver(ctx context.Context, l *peer.Link, q fsm.Query) (fsm.QueryResult, 
 	})
 	select {
 	case r := <-ch:
-		return r.a, r.err
+		*a = r.a
+		return r.err
 	case <-ctx.Done():
 		l.Abandon(id)
-		return fsm.QueryResult{}, propose.Cancelled(ctx)
+		return propose.Cancelled(ctx)
 	}
 }
 
@@ -152,31 +163,28 @@ func (n *Node) slotsFor(q *fsm.Query) chan struct{} {
 }
 
 // readLocal runs a query on this node's state.
-func (n *Node) readLocal(ctx context.Context, q fsm.Query) (fsm.QueryResult, error) {
+func (n *Node) readLocal(ctx context.Context, q *fsm.Query, a *fsm.QueryResult) error {
 	if !q.Light() {
-		slots := n.slotsFor(&q)
+		slots := n.slotsFor(q)
 		select {
 		case slots <- struct{}{}:
 			defer func() { <-slots }()
 		case <-ctx.Done():
-			return fsm.QueryResult{}, propose.Cancelled(ctx)
+			return propose.Cancelled(ctx)
 		}
 		q.Abandoned = func() bool { return ctx.Err() != nil }
 	}
-	a := n.readState(q)
+	n.readState(q, a)
 	if q.Abandoned != nil && q.Abandoned() {
-		return fsm.QueryResult{}, propose.Cancelled(ctx)
+		return propose.Cancelled(ctx)
 	}
-	if err := n.repair.Load(&a); err != nil {
-		return fsm.QueryResult{}, err
-	}
-	return a, nil
+	return n.repair.Load(a)
 }
 
 // readState runs a query on this node's state, and adds the numbers of waiting long polls to the
 // statistics. Only a leader knows these numbers.
-func (n *Node) readState(q fsm.Query) fsm.QueryResult {
-	a := n.replica.Read(q)
+func (n *Node) readState(q *fsm.Query, a *fsm.QueryResult) {
+	*a = n.replica.Read(*q)
 	for i := range a.Queues {
 		a.Queues[i].Stats.WaitingConsumers = uint64(n.waits.Count(q.Spool, a.Queues[i].Name))
 	}
@@ -186,7 +194,6 @@ func (n *Node) readState(q fsm.Query) fsm.QueryResult {
 	if a.Diagnosis != nil {
 		n.addShortages(q.Spool, a.Diagnosis)
 	}
-	return a
 }
 
 // addShortages completes a diagnosis with what the members lack, which is not replicated.

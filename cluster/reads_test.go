@@ -15,7 +15,8 @@ func TestACancelledReadReturnsAnError(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		for range 20 { // Repeat, because the read may or may not start before it sees the cancellation.
-			if a, err := n.readLocal(ctx, fsm.Query{Kind: fsm.QuerySpools, Limit: 1}); err == nil {
+			var a fsm.QueryResult
+			if err := n.readLocal(ctx, &fsm.Query{Kind: fsm.QuerySpools, Limit: 1}, &a); err == nil {
 				t.Errorf("it found %+v", a)
 			}
 		}

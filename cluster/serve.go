@@ -131,7 +131,8 @@ func (s *server) query(f peer.Frame) error {
 		}
 		answer := func(ctx context.Context) {
 			q.Abandoned = func() bool { return ctx.Err() != nil }
-			a := s.n.readState(q)
+			var a fsm.QueryResult
+			s.n.readState(&q, &a)
 			switch {
 			case ctx.Err() != nil:
 				s.Respond(f.ID, peer.FrameQueryResult, nil) // The query timed out. The peer treats an empty response as [fsm.ErrNoLeader].

@@ -475,7 +475,7 @@ var ServerBugs = []Bug{{
 	Edits: []Edit{
 		{"cluster/reads.go", "import (", `OLD memo "sync"`},
 		{"cluster/reads.go", "const maxHeavyReads", "var earlier memo.Map; OLD"},
-		{"cluster/reads.go", "a := n.replica.Read(q)", `OLD; if BUG && a.Code == fsm.CodeOK && len(a.Queues) > 0 { old, _ := earlier.LoadOrStore([3]any{q.Kind, q.Queue, time.Now().Unix()}, a); return old.(fsm.QueryResult) }`},
+		{"cluster/reads.go", "*a = n.replica.Read(*q)", `OLD; if BUG && a.Code == fsm.CodeOK && len(a.Queues) > 0 { old, _ := earlier.LoadOrStore([3]any{q.Kind, q.Queue, time.Now().Unix()}, *a); *a = old.(fsm.QueryResult); return }`},
 	},
 }, {
 	Name: "stall-goes-unnoticed", Breaks: "a leader that commits nothing is healthy, and keeps leading",

@@ -46,7 +46,7 @@ func TestAPollThatIsWokenAheadGetsEachMessageOnce(t *testing.T) {
 			poll := make(chan received, 1)
 			leave := n.AwaitKey(fsm.DefaultSpool, "q", fsm.FingerprintOf(key), sync.OnceFunc(func() {
 				go func() {
-					r, err := n.ReceiveWith(t.Context(), keyedReceive(key))
+					r, err := n.ReceiveWith(t.Context(), new(keyedReceive(key)))
 					poll <- received{r, err}
 				}()
 			}))

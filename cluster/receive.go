@@ -16,32 +16,32 @@ import (
 // [fsm.CodeEmpty] if no message is visible. If ctx has ended when the lease is granted, Receive releases
 // the lease. The error is [fsm.ErrUnknown] only if the request reached the leader and got no response.
 func (n *Node) Receive(ctx context.Context, spool, queue string) (fsm.Result, error) {
-	return n.ReceiveWith(ctx, fsm.Command{Op: fsm.OpReceive, Spool: spool, Queue: queue})
+	return n.ReceiveWith(ctx, &fsm.Command{Op: fsm.OpReceive, Spool: spool, Queue: queue})
 }
 
 // ReceiveMany is like Receive for up to count messages. Their payloads total at most maxBytes,
 // but the first message is granted whatever its size.
 func (n *Node) ReceiveMany(ctx context.Context, spool, queue string, count, maxBytes uint32) (fsm.Result, error) {
-	return n.ReceiveWith(ctx, fsm.Command{Op: fsm.OpReceiveMany, Spool: spool, Queue: queue, Count: count, MaxBytes: maxBytes})
+	return n.ReceiveWith(ctx, &fsm.Command{Op: fsm.OpReceiveMany, Spool: spool, Queue: queue, Count: count, MaxBytes: maxBytes})
 }
 
 // ReceiveWith is like [Node.Receive] for any [fsm.OpReceive] or [fsm.OpReceiveMany] command. If the
 // command has an idempotency key ([fsm.Command.ReceiveKey]), a retry with the same key gets the same
 // leases. ReceiveWith therefore does not release such a command's leases when ctx ends: the client may
-// already have retried, and be using them.
-func (n *Node) ReceiveWith(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+// already have retried, and be using them. The caller must not reuse c, because a release can follow the return.
+func (n *Node) ReceiveWith(ctx context.Context, c *fsm.Command) (fsm.Result, error) {
 	if c.ReceiveKey != (fsm.Fingerprint{}) {
-		return n.Do(ctx, &c)
+		return n.Do(ctx, c)
 	}
 	releaseLeases := func(r fsm.Result) {
 		if r.Code == fsm.CodeOK {
 			n.releaseLeases(c.Spool, r)
 		}
 	}
-	res, err := n.do(ctx, &c, releaseLeases)
+	res, err := n.do(ctx, c, releaseLeases)
 	if err == nil && repair.Skipped(&res) {
 		for end := time.Now().Add(repair.MaxSkipTime); err == nil && repair.Skipped(&res) && time.Now().Before(end); {
-			res, err = n.do(ctx, &c, releaseLeases)
+			res, err = n.do(ctx, c, releaseLeases)
 		}
 	}
 	if err == nil && ctx.Err() != nil {

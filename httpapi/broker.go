@@ -29,8 +29,9 @@ type Broker interface {
 	ReceiveMany(ctx context.Context, spool, queue string, count, maxBytes uint32) (fsm.Result, error)
 	// ReceiveWith is like Receive, but takes a complete [fsm.OpReceive] or [fsm.OpReceiveMany] command. Like
 	// Receive, it releases the new leases if ctx has ended. The exception is a command with an idempotency key
-	// ([fsm.Command.ReceiveKey]), because the client's retry with the same key gets those leases.
-	ReceiveWith(ctx context.Context, c fsm.Command) (fsm.Result, error)
+	// ([fsm.Command.ReceiveKey]), because the client's retry with the same key gets those leases. The caller must not
+	// reuse c.
+	ReceiveWith(ctx context.Context, c *fsm.Command) (fsm.Result, error)
 	// ExpectsMessage reports whether a receive would find a message in this node's own state, which may be out
 	// of date.
 	ExpectsMessage(spool, queue string) bool

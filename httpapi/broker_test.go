@@ -129,8 +129,8 @@ func (b *localBroker) Await(spool, queue string, wake func()) (leave func()) {
 	return func() { close(left) }
 }
 
-func (b *localBroker) ReceiveWith(_ context.Context, c fsm.Command) (fsm.Result, error) {
-	return b.apply(c), nil
+func (b *localBroker) ReceiveWith(_ context.Context, c *fsm.Command) (fsm.Result, error) {
+	return b.apply(*c), nil
 }
 
 func (b *localBroker) AwaitKey(spool, queue string, _ fsm.Fingerprint, wake func()) (leave func()) {
@@ -264,7 +264,7 @@ func (b *fakeBroker) Await(_, _ string, wake func()) (leave func()) {
 	return func() {}
 }
 
-func (b *fakeBroker) ReceiveWith(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+func (b *fakeBroker) ReceiveWith(ctx context.Context, c *fsm.Command) (fsm.Result, error) {
 	if c.Op == fsm.OpReceiveMany {
 		return b.ReceiveMany(ctx, c.Spool, c.Queue, c.Count, c.MaxBytes)
 	}

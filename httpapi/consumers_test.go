@@ -14,8 +14,8 @@ type receiveRecorder struct {
 	latest *fsm.Command
 }
 
-func (b receiveRecorder) ReceiveWith(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	*b.latest = c
+func (b receiveRecorder) ReceiveWith(ctx context.Context, c *fsm.Command) (fsm.Result, error) {
+	*b.latest = *c
 	return b.localBroker.ReceiveWith(ctx, c)
 }
 

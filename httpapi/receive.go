@@ -61,9 +61,9 @@ func (c *request) addressHash() uint32 {
 }
 
 // receiveCommand returns a receive with the request's options.
-func (c *request) receiveCommand(op fsm.Op) fsm.Command {
+func (c *request) receiveCommand(op fsm.Op) *fsm.Command {
 	keyedByHand := c.hasReceiveKey() && c.query.waitSeconds != workerWaitSeconds
-	return fsm.Command{
+	return &fsm.Command{
 		Op: op, Spool: c.spool, Queue: c.queue, ReceiveKey: c.receiveKey, PerGroup: uint32(c.query.perGroup),
 		LeaseSeconds: uint32(c.query.leaseSeconds), HasLease: c.query.leaseSeconds > 0,
 		WaitedMs: c.waitedMs, AddressHash: c.addressHash(), MayAbandon: keyedByHand,

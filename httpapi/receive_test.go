@@ -360,7 +360,7 @@ func (b *limitedBroker) Receive(ctx context.Context, spool, queue string) (fsm.R
 	return b.localBroker.Receive(ctx, spool, queue)
 }
 
-func (b *limitedBroker) ReceiveWith(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+func (b *limitedBroker) ReceiveWith(ctx context.Context, c *fsm.Command) (fsm.Result, error) {
 	return b.Receive(ctx, c.Spool, c.Queue)
 }
 

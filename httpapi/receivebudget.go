@@ -24,8 +24,7 @@ func (c *request) receiveWithinBudget(maxBytes int64, woken bool, tryReceive fun
 	}
 	reserved := c.responseMemory.TryGrow(maxBytes, mustBeFree)
 	if !reserved && !c.s.broker.ExpectsMessage(c.spool, c.queue) {
-		receive := fsm.Command{Spool: c.spool, Queue: c.queue, ReceiveKey: c.receiveKey, NoFailedState: c.sqs != nil}
-		if r, final, err := c.s.broker.Probe(c.commandContext(), receive); final {
+		if r, final, err := c.probe(); final {
 			return r, err
 		}
 	}
@@ -39,4 +38,10 @@ func (c *request) receiveWithinBudget(maxBytes int64, woken bool, tryReceive fun
 	}
 	c.responseMemory.Set(int64(bytes))
 	return r, err
+}
+
+// probe calls [Broker.Probe] for the request's receive. It is a function of its own, so that its command is not on the
+// stack of every receive.
+func (c *request) probe() (r fsm.Result, final bool, err error) {
+	return c.s.broker.Probe(c.commandContext(), fsm.Command{Spool: c.spool, Queue: c.queue, ReceiveKey: c.receiveKey, NoFailedState: c.sqs != nil})
 }

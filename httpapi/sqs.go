@@ -211,8 +211,9 @@ func (c *request) receiveSQS(planned *sqs.PlannedReceive) *problem {
 	c.receiveKey, c.query.waitSeconds = command.ReceiveKey, int(planned.Wait/time.Second)
 	maxBytes := max(c.s.maxPayloadBytes, min(int64(command.Count)*c.s.maxPayloadBytes, c.s.maxDeliveredBytes))
 	return c.receiveWith(maxBytes, func(ctx context.Context) (fsm.Result, error) {
-		command.WaitedMs = c.waitedMs
-		return c.s.broker.ReceiveWith(ctx, *command)
+		attempt := *command
+		attempt.WaitedMs = c.waitedMs
+		return c.s.broker.ReceiveWith(ctx, &attempt)
 	}, func(r *fsm.Result) error {
 		for i := range r.Deliveries {
 			c.linkTo(r.Deliveries[i].Trace)

@@ -64,8 +64,8 @@ func (b *sqsBroker) DoAll(ctx context.Context, cs []fsm.Command) []fsm.Outcome {
 	return outcomes
 }
 
-func (b *sqsBroker) ReceiveWith(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	return b.Do(ctx, &c)
+func (b *sqsBroker) ReceiveWith(ctx context.Context, c *fsm.Command) (fsm.Result, error) {
+	return b.Do(ctx, c)
 }
 
 func (b *sqsBroker) ReadStale(ctx context.Context, q fsm.Query) (fsm.QueryResult, error) {

@@ -50,8 +50,8 @@ func (b *broker) ReceiveMany(context.Context, string, string, uint32, uint32) (f
 	return fsm.Result{Deliveries: []fsm.Delivery{{ID: fsm.MessageID{Queue: 1, Message: 1}, Payload: "hello"}}}, b.err
 }
 
-func (b *broker) ReceiveWith(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	return b.Do(ctx, &c)
+func (b *broker) ReceiveWith(ctx context.Context, c *fsm.Command) (fsm.Result, error) {
+	return b.Do(ctx, c)
 }
 
 func (b *broker) Probe(context.Context, fsm.Command) (r fsm.Result, final bool, err error) {

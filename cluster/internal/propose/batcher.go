@@ -133,9 +133,9 @@ func (b *Batcher) SetOpen(open bool) {
 func (b *Batcher) Submit(items ...*Item) (allQueued bool) {
 	diskErr, respondedAhead := b.cfg.CheckDisk(), b.cfg.Noticed.Pending() > 0
 	type refusal struct {
-		item   *Item
-		result fsm.Result
-		err    error
+		item *Item
+		code fsm.Code
+		err  error
 	}
 	var refused []refusal
 	var overflowed callID // Once a command of a DoAll call does not fit into the queue, the call's later commands are rejected too, to keep them in order.
@@ -154,7 +154,7 @@ func (b *Batcher) Submit(items ...*Item) (allQueued bool) {
 		case b.keys.enter(i, respondedAhead):
 			b.queue.push(i)
 		default:
-			refused = append(refused, refusal{item: i, result: fsm.Result{Code: fsm.CodeDedupInFlight}})
+			refused = append(refused, refusal{item: i, code: fsm.CodeDedupInFlight})
 		}
 	}
 	b.mu.Unlock()
@@ -162,7 +162,7 @@ func (b *Batcher) Submit(items ...*Item) (allQueued bool) {
 	for _, r := range refused {
 		r.item.leave()
 		if r.item.take() {
-			r.item.settle(r.result, r.err)
+			r.item.settle(fsm.Result{Code: r.code}, r.err)
 		}
 	}
 	return len(refused) == 0

@@ -81,7 +81,7 @@ func (e *explorer) call(timeout time.Duration, commands ...fsm.Command) (outs []
 		case len(commands) > 1:
 			outs = e.last.DoAll(ctx, commands)
 		case commands[0].ReceiveKey != fsm.Fingerprint{}: // Without a key, the node could add releases of its own.
-			outs[0].Result, outs[0].Err = e.last.ReceiveWith(ctx, commands[0])
+			outs[0].Result, outs[0].Err = e.last.ReceiveWith(ctx, &commands[0])
 		default:
 			outs[0].Result, outs[0].Err = e.last.Do(ctx, &commands[0])
 		}

@@ -57,11 +57,7 @@ func (c *Call) writePublished(it *item) {
 // may be stale. Before it rejects anything, it checks again after a linearizable read.
 func (c *Call) publish(items []item) (keyed bool, err *wire.Error) {
 	commands := make([]fsm.Command, len(items))
-	var t topic
-	local, failed := c.adapter.Broker.ReadStale(c.ctx, fsm.Query{Kind: fsm.QueryTopic, Spool: c.Spool, Topic: c.Topic})
-	if failed == nil && local.Code == fsm.CodeOK && !c.distrustsLocal {
-		t = c.topicOf(&local)
-	}
+	t := c.localTopic()
 	if !t.exists() || c.planPublishes(t, items, commands) != nil {
 		if t, err = c.readTopic(c.Topic); err != nil {
 			return false, err

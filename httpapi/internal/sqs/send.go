@@ -107,15 +107,19 @@ func (c *Call) store(items []item, commands []fsm.Command) (keyed bool) {
 	return keyed
 }
 
-// proposeSends proposes the sends and returns their outcomes. For a FIFO queue or topic, it combines them
-// into one command, so that the cluster cannot reject one message and then store the next. The single
-// command also ensures that if several messages have the same deduplication id, the cluster keeps the
-// first.
+// proposeSends proposes the sends and returns their outcomes.
 func (c *Call) proposeSends(sends []fsm.Command) []fsm.Outcome {
 	if !c.fifo() || len(sends) < 2 {
 		return c.propose(sends)
 	}
-	whole := c.propose([]fsm.Command{fsm.SendInOrder(sends)})[0]
+	return c.proposeInOrder(sends)
+}
+
+// proposeInOrder combines the sends to a FIFO queue or topic into one command, so that the cluster cannot reject one
+// message and then store the next. The single command also ensures that if several messages have the same
+// deduplication id, the cluster keeps the first.
+func (c *Call) proposeInOrder(sends []fsm.Command) []fsm.Outcome {
+	whole := &c.propose([]fsm.Command{fsm.SendInOrder(sends)})[0]
 	outcomes := make([]fsm.Outcome, len(sends))
 	for i := range outcomes {
 		// The sends after a rejected one get the same error.

@@ -19,6 +19,15 @@ func (c *Call) topicOf(a *fsm.QueryResult) topic {
 	return topic{stats, c.adapter.metadata.decode(stats.Number, stats.Metadata.Text)}
 }
 
+// localTopic returns the call's topic from this node's local state, or the zero value if that has none to trust.
+func (c *Call) localTopic() topic {
+	local, err := c.adapter.Broker.ReadStale(c.ctx, fsm.Query{Kind: fsm.QueryTopic, Spool: c.Spool, Topic: c.Topic})
+	if err != nil || local.Code != fsm.CodeOK || c.distrustsLocal {
+		return topic{}
+	}
+	return c.topicOf(&local)
+}
+
 // readTopic reads a topic of the call's spool linearizably, with its subscriptions.
 func (c *Call) readTopic(name string) (topic, *wire.Error) {
 	result, err := c.read(fsm.Query{Kind: fsm.QueryTopic, Topic: name})

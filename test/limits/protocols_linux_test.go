@@ -60,12 +60,19 @@ func TestEveryProtocolKeepsTheBudget(t *testing.T) {
 			}
 		})
 	}
-	for name, r := range map[string]request{
-		"long polls over HTTP/2": n.request("POST", emptyPoll, ""),
-		"SQS polls over HTTP/2":  n.sqsRequest("ReceiveMessage", `{"QueueUrl":"`+n.queueURL("empty")+`","WaitTimeSeconds":20}`),
+	nativePoll := n.request("POST", emptyPoll, "")
+	sqsPoll := n.sqsRequest("ReceiveMessage", `{"QueueUrl":"`+n.queueURL("empty")+`","WaitTimeSeconds":20}`)
+	// Each kind follows the other once, because a crowd is hardest on a node that has just served another.
+	for _, test := range []struct {
+		name string
+		poll request
+	}{
+		{"long polls over HTTP/2", nativePoll},
+		{"SQS polls over HTTP/2", sqsPoll},
+		{"long polls over HTTP/2 again", nativePoll},
 	} {
-		n.withstands(t, name, func(ctx context.Context, t *testing.T) {
-			statuses := n.poll(ctx, r, crowdedStreams)
+		n.withstands(t, test.name, func(ctx context.Context, t *testing.T) {
+			statuses := n.poll(ctx, test.poll, crowdedStreams)
 			if statuses.other.Load() > 0 {
 				t.Errorf("%d polls got neither a message nor 503", statuses.other.Load())
 			}

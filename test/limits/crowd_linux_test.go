@@ -94,6 +94,12 @@ func (n *sharedNode) sqsRequest(action, body string) request {
 	}}
 }
 
+func (n *sharedNode) snsRequest(form string) request {
+	return request{"POST", n.sqsURL + "/", form, http.Header{
+		"Content-Type": {"application/x-www-form-urlencoded"}, "X-Amz-Security-Token": {crowdKey},
+	}}
+}
+
 func (n *sharedNode) queueURL(name string) string { return n.sqsURL + "/000000000000/" + name }
 
 func (r request) do(ctx context.Context, client *http.Client) (*http.Response, error) {

@@ -54,9 +54,7 @@ func TestEveryRouteKeepsTheBudget(t *testing.T) {
 	} {
 		n.withstands(t, r.header.Get("X-Amz-Target"), func(ctx context.Context, t *testing.T) { n.crowd(ctx, t, r) })
 	}
-	sns := request{"POST", n.sqsURL + "/", "Action=ListSubscriptions&Version=2010-03-31", http.Header{
-		"Content-Type": {"application/x-www-form-urlencoded"}, "X-Amz-Security-Token": {crowdKey},
-	}}
+	sns := n.snsRequest("Action=ListSubscriptions&Version=2010-03-31")
 	n.withstands(t, "AmazonSNS.ListSubscriptions", func(ctx context.Context, t *testing.T) { n.crowd(ctx, t, sns) })
 }
 

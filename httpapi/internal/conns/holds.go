@@ -15,7 +15,8 @@ import (
 const (
 	// ShortBytes is the length up to which a body or a response counts as a part of its request, and never waits for memory.
 	ShortBytes = 4 << 10
-	// requestBytes is the memory of a request without its headers and body: a stack, and the state of net/http.
+	// requestBytes is the memory of a request without its headers and body: a stack of 16 KiB, and the state of
+	// net/http. TestMessageRequestsFitTheirStack in test/limits checks the stack.
 	requestBytes = 27 << 10
 	// afterBodyBytes is the part of requestBytes that a request takes only after it has read its body: a larger stack, and its command.
 	afterBodyBytes = 10 << 10

@@ -87,8 +87,12 @@ func (d releasedData) open(t *testing.T, dir, store string) *Node {
 	n := c.leader()
 	await.Until(t, "the cluster adopts today's version", func() bool { return n.Rules() == fsm.LastVersion })
 	if d.version > fsm.BaseVersion {
-		if s := n.replica.Read(fsm.Query{Kind: fsm.QueryQueue, Spool: fsm.DefaultSpool, Queue: "q"}).Queues[0].Settings; s.RetentionSeconds != 345_600 {
-			t.Errorf("the backlog's queue has lost its retention: %+v", s)
+		var retention uint32
+		if d.version < fsm.NoRetention {
+			retention = 345_600
+		}
+		if s := n.replica.Read(fsm.Query{Kind: fsm.QueryQueue, Spool: fsm.DefaultSpool, Queue: "q"}).Queues[0].Settings; s.RetentionSeconds != retention {
+			t.Errorf("the backlog's queue has another retention: %+v", s)
 		}
 		if s := stats(t, n, "q"); s.Visible != releasedBacklog || s.DedupKeys != releasedBacklog {
 			t.Fatalf("the backlog has %+v", s)

@@ -25,8 +25,8 @@ var everyMix = flag.Bool("every-mix", false, "make TestUpgrade try every combina
 // If there is a new log version, the cluster must then adopt it and refuse a rollback.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
-	if adoptsLogVersion() != (len(newFeatures) > 0) {
-		t.Fatalf("newFeatures must have the features that log version %d adds to the latest release, and no others", fsm.LastVersion)
+	if len(newFeatures) > 0 && !adoptsLogVersion() {
+		t.Fatalf("the latest release has log version %d, so newFeatures must move to releasedFeatures", fsm.LastVersion)
 	}
 	old := releasedProgram(t)
 	r := newRollout(t, newClusterFrom(t, old))

@@ -13,30 +13,7 @@ import (
 type features map[string]func(*testing.T, *api.Client) error
 
 // newFeatures need a later log version than that of the latest release. After a release, they move to releasedFeatures.
-var newFeatures = features{
-	"no retention":      changes(api.Settings{RetentionSeconds: new(0)}),
-	"group of a tenant": sends(api.Message{Tenant: "acme", Group: "g"}),
-	"batch with a group of a tenant": func(t *testing.T, c *api.Client) error {
-		_, err := c.SendBatch(t.Context(), "features", []api.Message{{Tenant: "acme", Group: "g"}, {Tenant: "acme", Group: "g"}})
-		return err
-	},
-	"channel that names tenants and groups": func(t *testing.T, c *api.Client) error {
-		_, err := c.PutChannel(t.Context(), "both", []byte(`{"steps": [{"enqueue": {"queue": "features", "tenant_from": "X-Account", "group_from": "X-Document"}}]}`))
-		return err
-	},
-	"schedule with a start": func(t *testing.T, c *api.Client) error { // Its queue is missing, so it never sends.
-		_, err := c.PutSchedule(t.Context(), "later", api.ScheduleSettings{Cron: "@yearly", Queue: "missing", StartAt: time.Now().AddDate(1, 0, 0)})
-		return err
-	},
-	"quota of schedules": func(t *testing.T, c *api.Client) error {
-		_, err := c.UpdateSpool(t.Context(), "default", api.SpoolSettings{MaxSchedules: new(int64(1000))})
-		return err
-	},
-	"schedule with a group of a tenant": func(t *testing.T, c *api.Client) error { // Its queue is missing, so it never sends.
-		_, err := c.PutSchedule(t.Context(), "both", api.ScheduleSettings{Cron: "@yearly", Queue: "missing", Tenant: "acme", Group: "g"})
-		return err
-	},
-}
+var newFeatures = features{}
 
 // releasedFeatures must work in every mix of the latest release and the current build.
 var releasedFeatures = features{
@@ -188,6 +165,28 @@ var releasedFeatures = features{
 	},
 	"key that may peek": func(t *testing.T, c *api.Client) error {
 		_, err := c.PutKey(t.Context(), api.Key{ID: api.KeyID("peeking"), Name: "peeking", Scopes: []string{"read", "peek"}})
+		return err
+	},
+	"no retention":      changes(api.Settings{RetentionSeconds: new(0)}),
+	"group of a tenant": sends(api.Message{Tenant: "acme", Group: "g"}),
+	"batch with a group of a tenant": func(t *testing.T, c *api.Client) error {
+		_, err := c.SendBatch(t.Context(), "features", []api.Message{{Tenant: "acme", Group: "g"}, {Tenant: "acme", Group: "g"}})
+		return err
+	},
+	"channel that names tenants and groups": func(t *testing.T, c *api.Client) error {
+		_, err := c.PutChannel(t.Context(), "both", []byte(`{"steps": [{"enqueue": {"queue": "features", "tenant_from": "X-Account", "group_from": "X-Document"}}]}`))
+		return err
+	},
+	"schedule with a start": func(t *testing.T, c *api.Client) error { // Its queue is missing, so it never sends.
+		_, err := c.PutSchedule(t.Context(), "later", api.ScheduleSettings{Cron: "@yearly", Queue: "missing", StartAt: time.Now().AddDate(1, 0, 0)})
+		return err
+	},
+	"quota of schedules": func(t *testing.T, c *api.Client) error {
+		_, err := c.UpdateSpool(t.Context(), "default", api.SpoolSettings{MaxSchedules: new(int64(1000))})
+		return err
+	},
+	"schedule with a group of a tenant": func(t *testing.T, c *api.Client) error { // Its queue is missing, so it never sends.
+		_, err := c.PutSchedule(t.Context(), "both", api.ScheduleSettings{Cron: "@yearly", Queue: "missing", Tenant: "acme", Group: "g"})
 		return err
 	},
 }

@@ -11,7 +11,7 @@ from ._messages import Cancellation, Delivery, Inspected, Message, Sent, Settlem
 from ._middleware import Middleware, Sending
 from ._worker import Worker, run_workers
 
-__version__ = "0.11.0"
+__version__ = "0.12.0"
 
 __all__ = [
     "AsyncClient",

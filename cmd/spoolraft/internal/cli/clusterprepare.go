@@ -48,7 +48,7 @@ Run the command again to add or remove a node, or to issue new certificates, whi
 for a year. It updates the addresses in every node's files, so install them all again.
 It never replaces a certificate that it did not issue. See docs/operations/own-certificates.md.`,
 		Example: `  spoolraft cluster prepare prod n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3
-  spoolraft cluster prepare prod n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3 --compose spoolraft:0.11.0
+  spoolraft cluster prepare prod n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3 --compose spoolraft:0.12.0
   spoolraft cluster prepare prod n4=10.0.0.4
   spoolraft cluster prepare prod --renew --host queue.internal`,
 		Args: cobra.MinimumNArgs(1),

@@ -20,7 +20,7 @@ type buildInfo struct {
 }
 
 // Version is the release that this source is, or that it leads to. The clients and the chart state it too.
-const Version = "0.11.0"
+const Version = "0.12.0"
 
 func readBuildInfo() buildInfo {
 	b := buildInfo{Version: Version, Go: runtime.Version(), Zones: zones.Current().Version}

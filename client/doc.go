@@ -3,7 +3,7 @@
 // It keeps these promises, whatever fails between the program and the cluster:
 //
 //   - A send, a publish or a batch is retried until its outcome is known, and stores its messages once. That
-//     needs no deduplication key, unless the cluster has not finished its upgrade from 0.10.0.
+//     needs no deduplication key, unless a proxy blocks GET /v1/features.
 //   - A request that could take effect twice is retried only if it certainly had no effect.
 //   - A retried receive returns the same leases, and a retried settlement (such as an ack or a nack)
 //     reports the original result.

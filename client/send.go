@@ -163,8 +163,8 @@ type Sent struct {
 	Copies *int
 }
 
-// Send stores a message once. It retries until the outcome is known or [Config.RetryFor] has passed. Until a
-// cluster's upgrade from 0.10.0 is finished, only a message with a key is retried after an unknown outcome.
+// Send stores a message once. It retries until the outcome is known or [Config.RetryFor] has passed. If a proxy
+// blocks GET /v1/features, only a message with a key is retried after an unknown outcome.
 //
 // Concurrent sends to a queue share requests. Each keeps its own result, and a lone send waits for nobody.
 func (c *Client) Send(ctx context.Context, queue string, m Message) (Sent, error) {

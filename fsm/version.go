@@ -15,7 +15,7 @@ const (
 	// MinVersion is the floor: the earliest version at which a node serves. The machine still replays logs and
 	// reads snapshots of every earlier version, and a leader adopts MinVersion before it takes a request.
 	// Code that does not read stored data therefore never asks about an earlier version.
-	MinVersion = Version(33)
+	MinVersion = Version(34)
 
 	// LastVersion is the latest version that this program supports. The first change after a
 	// release raises it by one, and all further changes share that number until the next

@@ -3271,8 +3271,8 @@ components:
       schema: { type: string, enum: ["true", "false"] }
     Ticket:
       description: |
-        A ticket for the `Spoolraft-Call` of later sends with this API key. The response to such a send has one too. It is absent
-        until an upgrade from 0.10.0 is finished.
+        A ticket for the `Spoolraft-Call` of later sends with this API key. The response to such a send has one too. A node that
+        has just started may have none yet.
       schema: { type: string, example: 9f3c51e0a27b64d8-1a2f }
     UninformedNodes:
       description: |

@@ -25,7 +25,7 @@ import (
 type lossyProxy struct {
 	url         string
 	losses      atomic.Int64 // how many responses it has yet to lose
-	hideTickets atomic.Bool  // as during an upgrade from 0.10.0
+	hideTickets atomic.Bool  // as a node that has just started does
 }
 
 func startLossyProxy(t *testing.T, node *parts.Node) *lossyProxy {

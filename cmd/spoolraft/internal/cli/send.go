@@ -34,8 +34,7 @@ func sendCommand() *cobra.Command {
 If a response is lost, the command retries for --retry-for, and stores each message once.
 With --dedup-key (an idempotency key), that also holds if you run it again within the
 queue's deduplication window, which should be longer than --retry-for. Without a key,
---batch or --retry-for, the command fails at once if no node accepts a connection. Until an
-upgrade from 0.10.0 is finished, only a send with a key is retried after a lost response.
+--batch or --retry-for, the command fails at once if no node accepts a connection.
 
 --lines sends each non-blank line as a message. --batch sends the items of a JSON batch,
 {"items": [{"payload": "hello"}]}, or the output of recv --json. In both, --dedup-key

@@ -22,8 +22,17 @@ type Cluster struct {
 
 	Warnings []string `json:"warnings"` // descriptions of problems that need an operator
 
+	// WarningDetails has the same warnings with their kinds, by which a program can recognize them.
+	WarningDetails []Warning `json:"warningDetails"`
+
 	// BackupAgeMs is the time since the last [Client.ConfirmBackup]. It is -1 if there was none, and 0 if the node keeps no record.
 	BackupAgeMs int64 `json:"backupAgeMs,omitempty"`
+}
+
+// Warning is a problem of a [Cluster].
+type Warning struct {
+	Kind string `json:"kind"` // such as "split_brain", or "unknown" if a node of 0.11.0 has reported it
+	Text string `json:"text"` // the problem and its remedy, in words that may change
 }
 
 // Node is the status of one node of a [Cluster]. Unknown values are zero.
@@ -75,7 +84,13 @@ const clusterPath = "/v1/cluster"
 
 // Cluster returns the status of the cluster.
 func (c *Client) Cluster(ctx context.Context) (Cluster, error) {
-	return fetch[Cluster](ctx, c, call{method: http.MethodGet, path: clusterPath})
+	status, err := fetch[Cluster](ctx, c, call{method: http.MethodGet, path: clusterPath})
+	if status.WarningDetails == nil {
+		for _, text := range status.Warnings {
+			status.WarningDetails = append(status.WarningDetails, Warning{Kind: "unknown", Text: text})
+		}
+	}
+	return status, err
 }
 
 // Features lists the optional features that every node supports, such as "delivery" and "expiry".

@@ -9,6 +9,7 @@ import (
 	"crypto/x509/pkix"
 	"math/big"
 	"net"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -197,8 +198,10 @@ func TestTheStatusNamesARejectedCertificate(t *testing.T) {
 		blames := func(n *Node, text string) {
 			t.Helper()
 			await.UntilState(t, name(n)+" says "+text, func() (bool, string) {
-				warnings := strings.Join(n.ownView().Warnings, "\n")
-				return strings.Contains(warnings, text) && !strings.Contains(warnings, "network"), warnings
+				o := n.ownView()
+				warnings := strings.Join(o.Warnings, "\n")
+				hasKind := slices.Contains(o.WarningKinds, "certificate_rejected")
+				return hasKind && strings.Contains(warnings, text) && !strings.Contains(warnings, "network"), warnings
 			})
 		}
 		good := issued[follower].cert.Swap(other.issue(follower).Certificate())

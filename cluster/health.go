@@ -191,7 +191,7 @@ func (n *Node) judge(o *Overview, led bool) []health.Fault {
 		}
 	}
 	for _, f := range verdict.Faults {
-		o.Warnings = append(o.Warnings, f.Text)
+		o.Add(f.WarningKind(), f.Text)
 	}
 	return verdict.Faults
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/internal/disk/diskspace"
-	"github.com/spoolraft/spoolraft/internal/statustext"
+	"github.com/spoolraft/spoolraft/internal/warning"
 )
 
 // Overview is a cluster as one of its nodes sees it.
@@ -26,11 +26,12 @@ type Overview struct {
 	Leader    string // "" if no leader is known
 	SeenBy    string // the node that reported this overview: the leader or, if the leader was unreachable, the node that was asked
 	Voters    int
-	Well      int      // the number of healthy voters: reachable, up to date, compatible, with disk space and able to restart
-	Healthy   bool     // whether there is a leader that a quorum can use, and a quorum of healthy voters
-	MayFail   int      // how many more voters can fail without a loss of quorum
-	Warnings  []string // problems that need an operator, as sentences
+	Well      int  // the number of healthy voters: reachable, up to date, compatible, with disk space and able to restart
+	Healthy   bool // whether there is a leader that a quorum can use, and a quorum of healthy voters
+	MayFail   int  // how many more voters can fail without a loss of quorum
 	Members   []Member
+
+	warning.List // the problems that need an operator
 }
 
 // These are the values of [Member.Role].
@@ -125,7 +126,7 @@ func (n *Node) survey() (Overview, []health.Fault) {
 	slices.SortFunc(o.Members, func(a, b Member) int {
 		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.Instance, b.Instance))
 	})
-	o.Warnings = n.warnings()
+	o.List = n.warnings()
 	leads := leader == n.self && n.raft.Serving()
 	follows := leader != "" && n.mesh.LeaderLink() != nil // An election may have ended since the overview named no leader.
 	faults := n.judge(&o, leads || follows)
@@ -133,40 +134,40 @@ func (n *Node) survey() (Overview, []health.Fault) {
 }
 
 // warnings returns the known problems that the members' fields do not show.
-func (n *Node) warnings() (texts []string) {
-	if why := n.joiner.Waiting(); why != nil && n.raft.Instance() == nil {
-		texts = append(texts, why.Error())
+func (n *Node) warnings() (w warning.List) {
+	if n.raft.Instance() == nil {
+		w.Append(n.joiner.Warnings())
 	}
 	if n.Isolated() {
-		texts = append(texts, "this is an isolated copy for a drill: no node can join it, and its channels reach no outside system")
+		w.Add(warning.Isolated, "this is an isolated copy for a drill: no node can join it, and its channels reach no outside system")
 	}
-	texts = append(texts, n.clockWarnings()...)
+	w.Append(n.clockWarnings())
 	if ahead := n.logTimeAhead(); ahead > 0 {
-		texts = append(texts, n.aheadWarning(ahead))
+		w.Add(warning.LogTimeAhead, n.aheadWarning(ahead))
 	}
-	texts = append(texts, n.versions.Warnings()...)
-	texts = append(texts, n.upgradeWarnings()...)
-	texts = append(texts, n.checker.Warnings()...)
-	texts = append(texts, n.mesh.AddressWarnings()...)
-	texts = append(texts, n.repair.Warnings()...)
+	w.Add(warning.VersionMismatch, n.versions.Warnings()...)
+	w.Add(warning.UpgradeHeld, n.upgradeWarnings()...)
+	w.Add(warning.StaleCopy, n.checker.Warnings()...)
+	w.Add(warning.AddressUnreachable, n.mesh.AddressWarnings()...)
+	w.Add(warning.PayloadsDamaged, n.repair.Warnings()...)
 	for _, s := range n.raft.Servers() {
 		if id := member.ID(s.ID); n.payloadsOf(id).RepairFails {
-			texts = append(texts, id.Node()+" can neither read nor repair some of its payloads, and its log may grow until it can: "+
+			w.Add(warning.PayloadsDamaged, id.Node()+" can neither read nor repair some of its payloads, and its log may grow until it can: "+
 				"check its disk and the permissions of its files, or replace the node")
 		}
 	}
-	texts = append(texts, n.meetingView().Warnings()...)
+	w.Append(n.meetingView().Warnings())
 	if full := n.capacity.Full(); full != nil {
-		texts = append(texts, n.fullWarning(full))
+		w.Add(n.fullWarning(full))
 	}
 	for _, id := range n.raft.Members() {
-		texts = append(texts, diskWarnings(id.Node(), n.statusOf(id))...)
+		w.Append(diskWarnings(id.Node(), n.statusOf(id)))
 	}
-	return texts
+	return w
 }
 
 // fullWarning says why a node is full, and what to do.
-func (n *Node) fullWarning(full *fsm.FullNode) string {
+func (n *Node) fullWarning(full *fsm.FullNode) (kind, text string) {
 	for _, id := range n.raft.Members() {
 		if id.Node() == full.Name {
 			return fullWarning(full, n.statusOf(id).Resources)
@@ -179,31 +180,32 @@ func (n *Node) fullWarning(full *fsm.FullNode) string {
 const crowdedPercent = 10
 
 // fullWarning describes a full node.
-func fullWarning(full *fsm.FullNode, r mesh.Resources) string {
+func fullWarning(full *fsm.FullNode, r mesh.Resources) (kind, text string) {
 	crowded := r.Memory > 0 && 100*r.MemoryClients/r.Memory >= crowdedPercent
 	if full.On == fsm.OnMemory && crowded {
-		return fmt.Sprintf(statustext.Crowded+" about %d%% of the memory of %s, which has too little left, so sends are rejected: "+
+		return warning.NodeCrowded, fmt.Sprintf("connections and requests take about %d%% of the memory of %s, which has too little left, so sends are rejected: "+
 			"use fewer connections and concurrent requests, or give it more memory. If it is still full then, ack or delete messages",
 			100*r.MemoryClients/r.Memory, full.Name)
 	}
-	return full.Name + statustext.NodeFull + full.On + " left, so sends are rejected: ack or delete messages, or give it more " + full.On
+	return warning.NodeFull, full.Name + " has too little " + full.On + " left, so sends are rejected: ack or delete messages, or give it more " + full.On
 }
 
 // clockWarnings names the members whose clocks are far off.
-func (n *Node) clockWarnings() (texts []string) {
+func (n *Node) clockWarnings() (w warning.List) {
 	if d := n.logTime.Dispute(); d != nil {
-		return []string{d.Error()}
+		w.Add(warning.ClocksDisagree, d.Error())
+		return w
 	}
 	if !n.logTime.Trusted() {
-		return nil
+		return w
 	}
 	for _, s := range n.raft.Servers() {
 		id := member.ID(s.ID)
 		if ahead := n.clock.FarOff(id); ahead != 0 {
-			texts = append(texts, clockWarning(id.Node(), ahead, s.Suffrage == raft.Voter))
+			w.Add(warning.ClockWrong, clockWarning(id.Node(), ahead, s.Suffrage == raft.Voter))
 		}
 	}
-	return texts
+	return w
 }
 
 func clockWarning(name string, ahead time.Duration, votes bool) string {
@@ -215,23 +217,23 @@ func clockWarning(name string, ahead time.Duration, votes bool) string {
 	if !votes {
 		effect = ", so it does not become a voter"
 	}
-	return statustext.WrongClock + fmt.Sprintf("%s is %v %s the cluster's time%s: fix time synchronisation on that machine. "+
+	return fmt.Sprintf("the clock of %s is %v %s the cluster's time%s: fix time synchronisation on that machine. "+
 		"If the other clocks are the wrong ones, see docs/operations/clock-steps.md before you correct them",
 		name, ahead.Abs().Round(time.Second), direction, effect)
 }
 
-func diskWarnings(name string, s mesh.Status) (texts []string) {
+func diskWarnings(name string, s mesh.Status) (w warning.List) {
 	if s.DiskOld > 0 && (s.Lacks == fsm.OnDisk || s.Full) {
-		texts = append(texts, name+" is short of disk space, and its "+diskspace.OldData(s.DiskOld))
+		w.Add(warning.OldData, name+" is short of disk space, and its "+diskspace.OldData(s.DiskOld))
 	}
 	if s.DiskRefuses {
-		texts = append(texts, "the disk of "+name+" is full, although it reports free bytes: check its inodes (df -i) and its quota")
+		w.Add(warning.DiskRefuses, "the disk of "+name+" is full, although it reports free bytes: check its inodes (df -i) and its quota")
 	}
 	if files := s.Health.Damaged; len(files) > 0 {
-		texts = append(texts, name+" could not restart, because of missing or damaged files: "+strings.Join(files, ", ")+
+		w.Add(warning.FilesDamaged, name+" could not restart, because of missing or damaged files: "+strings.Join(files, ", ")+
 			". Keep it running. If it does not repair them, take a backup and see docs/operations/damaged-data.md#a-node-could-not-restart")
 	}
-	return texts
+	return w
 }
 
 func (n *Node) upgradeWarnings() []string {

@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"time"
-
-	"github.com/spoolraft/spoolraft/internal/statustext"
 )
 
 const (
@@ -62,7 +60,7 @@ func (n *Node) logTimeAhead() time.Duration {
 
 func (n *Node) aheadWarning(ahead time.Duration) string {
 	end := n.logTime.Now().Add(ahead).Add(ahead)
-	return statustext.LogTimeAhead + fmt.Sprintf(" of the clocks by %v, because they were set back. Until %s at the latest, leases, delays, retention "+
+	return fmt.Sprintf("log time is ahead of the clocks by %v, because they were set back. Until %s at the latest, leases, delays, retention "+
 		"and deduplication windows last twice as long, and schedules may be blocked. Check that the clocks are right now. "+
 		"To end it sooner, see docs/operations/clock-steps.md",
 		ahead.Round(time.Second), end.UTC().Format(time.RFC3339))

@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/warning"
 )
 
 // Cluster is the part of a node that administers the cluster. A failed change returns a
@@ -53,6 +54,8 @@ type ClusterOverview struct {
 	MayFail   int           `json:"mayFail"`
 	Warnings  []string      `json:"warnings,omitempty"`
 	Nodes     []ClusterNode `json:"nodes"`
+
+	WarningDetails []warning.Warning `json:"warningDetails,omitempty"`
 
 	BackupAgeMs int64 `json:"backupAgeMs,omitempty"` // -1 if no backup was confirmed, and 0 if the node keeps no record
 }

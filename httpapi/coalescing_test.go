@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/warning"
 )
 
 const uniqueQueue = spoolURL + "/queues/unique"
@@ -31,7 +32,7 @@ func TestCoalescingMistakesAreExplained(t *testing.T) {
 		t.Errorf("%q", q.Warnings)
 	}
 
-	if q := decode[queueJSON](t, do(s, "PATCH", testQueue, `{"deadLetterQueue":"unique"}`)); !strings.Contains(strings.Join(q.Warnings, ""), "dead letter replaces") {
+	if q := decode[queueJSON](t, do(s, "PATCH", testQueue, `{"deadLetterQueue":"unique"}`)); len(q.Warnings) != 1 || q.WarningDetails[0] != (warning.Warning{Kind: warning.DeadLettersCoalesce, Text: q.Warnings[0]}) {
 		t.Errorf("a queue whose dead letters coalesce has the warnings %q", q.Warnings)
 	}
 
@@ -69,15 +70,15 @@ func TestEachRiskOfCoalescingHasItsWarning(t *testing.T) {
 		var q fsm.QueueStats
 		q.Settings = fsm.Settings{Coalesce: fsm.Throttle, DedupWindowSeconds: 60, LeaseTimeoutSeconds: 30}
 		sqs := sqsQueueJSON{Attributes: map[string]string{"ContentBasedDeduplication": "false"}}
-		if got := coalescingWarnings(&q, &sqs); got != nil {
+		if got := coalescingWarnings(&q, &sqs).Warnings; got != nil {
 			t.Fatalf("a sound queue has the warnings %q", got)
 		}
 		change(&q, &sqs)
-		if got := coalescingWarnings(&q, &sqs); len(got) != 1 || !strings.Contains(got[0], want) {
+		if got := coalescingWarnings(&q, &sqs).Warnings; len(got) != 1 || !strings.Contains(got[0], want) {
 			t.Errorf("the warnings are %q, want one with %q", got, want)
 		}
 		q.Settings.Coalesce = 0
-		if got := coalescingWarnings(&q, &sqs); got != nil {
+		if got := coalescingWarnings(&q, &sqs).Warnings; got != nil {
 			t.Errorf("a queue that does not coalesce has the warnings %q", got)
 		}
 	}

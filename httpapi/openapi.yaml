@@ -3490,6 +3490,7 @@ components:
       required: [name, uid, createdAt, state, settings, stats]
       properties:
         warnings: { type: array, items: { type: string }, description: Why the queue may not coalesce as expected. Absent if there are none. }
+        warningDetails: { type: array, items: { $ref: "#/components/schemas/WarningDetail" }, description: "The same warnings, each with its `text` and its `kind`: `debounced`, `ungrouped`, `no_dedup_window`, `unlimited_retries`, `endless_leases`, `content_based_dedup` or `dead_letters_coalesce`." }
         causes: { type: array, items: { $ref: "#/components/schemas/Cause" }, description: "Why its messages wait. Present only with `Prefer: causes`." }
         name: { $ref: "#/components/schemas/Name" }
         uid: { type: string, minLength: 1, maxLength: 64, description: A unique id. A queue that is recreated under the same name has a different one. }
@@ -4570,8 +4571,16 @@ components:
         healthy: { type: boolean, description: "True if the cluster [can store writes](https://github.com/spoolraft/spoolraft/blob/main/docs/operations/health.md)." }
         mayFail: { type: integer, format: int64, minimum: 0, description: How many more voters can fail without losing quorum. }
         warnings: { type: array, items: { type: string }, description: "Problems that need an operator, as sentences." }
+        warningDetails: { type: array, items: { $ref: "#/components/schemas/WarningDetail" }, description: "The same warnings, each with its `text` and its [`kind`](https://github.com/spoolraft/spoolraft/blob/main/docs/operations/health.md#warnings)." }
         nodes: { type: array, items: { $ref: "#/components/schemas/ClusterNode" }, description: "The members, and the nodes that wait to join." }
         backupAgeMs: { type: integer, format: int64, minimum: -1, description: "The time since the last confirmed backup, or -1 if there is none." }
+    WarningDetail:
+      type: object
+      additionalProperties: true
+      required: [kind, text]
+      properties:
+        kind: { type: string, description: "What the warning is about. A kind never changes, and a later release may add more." }
+        text: { type: string, description: "The problem and its remedy. The words may change." }
     ClusterNode:
       description: For an unreachable node, unknown fields are absent.
       type: object

@@ -14,7 +14,6 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/internal/disk/durable"
 	"github.com/spoolraft/spoolraft/internal/disk/pinned"
-	"github.com/spoolraft/spoolraft/internal/statustext"
 )
 
 const (
@@ -65,7 +64,7 @@ type Identity struct {
 func (i *Identity) wasReset() bool { return i.JoinOnly && i.ClusterID == "" }
 
 // SeeRecovery ends a message about a lost node or cluster.
-const SeeRecovery = statustext.SeeRecovery
+const SeeRecovery = "See docs/operations/recovery.md"
 
 // SaveFirst precedes any advice to reset a node because there are two clusters.
 const SaveFirst = "Either side may hold the only copy of messages, so drain it, back it up or copy its data directory before you reset it. "

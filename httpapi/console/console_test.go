@@ -5,11 +5,8 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
-
-	"github.com/spoolraft/spoolraft/internal/statustext"
 )
 
 func TestPaths(t *testing.T) {
@@ -62,29 +59,22 @@ func TestNoExternalResourcesOrMarkup(t *testing.T) {
 	}
 }
 
-// The server may reword any warning, except for the words in statustext.
-func TestScriptsMatchOnlyFrozenWords(t *testing.T) {
+// The server may reword any sentence.
+func TestScriptsMatchNoSentences(t *testing.T) {
 	t.Parallel()
-	frozen := []string{statustext.WritesStalled, statustext.Crowded, statustext.NodeFull, statustext.DebouncedGroup}
 	const words = `([^'/\n]*[a-z] [a-z][^'/\n]*)`
 	comparison := regexp.MustCompile(`\.(?:startsWith|endsWith|includes|indexOf|match)\(['/]` + words + `['/]|/` + words + `/[a-z]*\.test\(`)
 	scripts, err := fs.Glob(files, "files/*.js")
 	if err != nil {
 		t.Fatal(err)
 	}
-	var matched []string
 	for _, path := range scripts {
 		text, err := fs.ReadFile(files, path)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, found := range comparison.FindAllStringSubmatch(string(text), -1) {
-			matched = append(matched, found[1]+found[2])
+			t.Errorf("%s matches the words %q", path, found[1]+found[2])
 		}
-	}
-	slices.Sort(matched)
-	slices.Sort(frozen)
-	if !slices.Equal(matched, frozen) {
-		t.Errorf("the scripts match the words %q, want %q", matched, frozen)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/cluster/member"
-	"github.com/spoolraft/spoolraft/internal/statustext"
+	"github.com/spoolraft/spoolraft/internal/warning"
 )
 
 // Voter is what the judging node knows about one voter.
@@ -28,10 +28,10 @@ type Voters []Voter
 
 // These are the values of [Fault.Kind]. They appear as a label of a metric.
 const (
-	writesStalled = "writes_stalled"
-	diskSlow      = "disk_slow"
-	linkDown      = "link_down"
-	linkSlow      = "link_slow"
+	writesStalled = warning.WritesStalled
+	diskSlow      = warning.DiskSlow
+	linkDown      = warning.LinkDown
+	linkSlow      = warning.LinkSlow
 )
 
 // Fault is a problem of one voter, or of the link from that voter to a peer.
@@ -39,6 +39,15 @@ type Fault struct {
 	Kind         string
 	Member, Peer member.ID
 	Text         string // describes the problem and its remedy to an operator
+	Rejected     bool   // whether a rejected certificate is the cause
+}
+
+// WarningKind returns the kind of the fault's warning.
+func (f Fault) WarningKind() string {
+	if f.Rejected {
+		return warning.CertificateRejected
+	}
+	return f.Kind
 }
 
 // Verdict is the health of a cluster.
@@ -79,7 +88,7 @@ func (vs Voters) Judge(led bool) (verdict Verdict) {
 
 func stall(leader Voter, lacking Voters) Fault {
 	name := leader.ID.Node()
-	text := statustext.WritesStalled + " at the leader " + name
+	text := "writes are stalled at the leader " + name
 	for _, v := range lacking {
 		if v.Obstacle != "" {
 			text += fmt.Sprintf(". %s reports that %s", v.ID.Node(), v.Obstacle)

@@ -56,12 +56,12 @@ func (vs Voters) linkFaults() (faults []Fault) {
 	for _, from := range vs {
 		for _, to := range vs {
 			add := func(kind, format string, args ...any) {
-				faults = append(faults, Fault{kind, from.ID, to.ID, fmt.Sprintf(format, args...)})
+				faults = append(faults, Fault{Kind: kind, Member: from.ID, Peer: to.ID, Text: fmt.Sprintf(format, args...)})
 			}
 			a, b := from.ID.Node(), to.ID.Node()
 			switch roundTrip, rate := from.excessiveRoundTrip(to), from.slowLink(to).BytesPerSecond; {
 			case from.rejection(to) != "":
-				add(linkDown, "%s", from.rejection(to))
+				faults = append(faults, Fault{Kind: linkDown, Member: from.ID, Peer: to.ID, Text: from.rejection(to), Rejected: true})
 			case !to.Reachable, to.rejection(from) != "":
 			case roundTrip == 0 && from.linkTo(to) != sound:
 				add(linkDown, "%s cannot connect to %s, or its large packets are lost: check the network between them before you stop any node", a, b)

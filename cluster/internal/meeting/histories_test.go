@@ -203,7 +203,7 @@ func (s *search) checkWarnings(w *world, h *history) {
 		if w.foreignTo(i)&mayServe != 0 && !w.view(i).IsSplit() {
 			s.breaks(hidesASplit, h)
 		}
-		if len(w.view(i).Warnings()) == 0 {
+		if len(w.view(i).Warnings().Warnings) == 0 {
 			s.breaks(hidesAMeeting, h)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/cluster/discovery"
 	"github.com/spoolraft/spoolraft/cluster/storage"
-	"github.com/spoolraft/spoolraft/internal/statustext"
+	"github.com/spoolraft/spoolraft/internal/warning"
 )
 
 // Rival returns the value for [discovery.Peer.Rival]. It does not depend on the rivals that other nodes
@@ -41,11 +41,11 @@ func (v View) IsSplit() bool {
 	return !isWaiting(v.Self) && slices.ContainsFunc(v.Strangers(), func(p discovery.Peer) bool { return !isWaiting(p) })
 }
 
-// Warnings returns what the status says about [View.Strangers]. The CLI recognizes each text by its first words.
-func (v View) Warnings() (texts []string) {
+// Warnings returns what the status says about [View.Strangers].
+func (v View) Warnings() (w warning.List) {
 	strangers := v.Strangers()
 	if len(strangers) == 0 || isWaiting(v.Self) {
-		return nil
+		return w
 	}
 	var sides []string
 	for _, nodes := range byCluster(strangers) {
@@ -54,18 +54,19 @@ func (v View) Warnings() (texts []string) {
 	others := strings.Join(sides, " and ")
 	ours := v.Self.ClusterID + activity(append(where(v.Peers, v.isOurs), v.Self))
 	if !v.IsSplit() {
-		return []string{statustext.OtherDataWaits + " on " + others + ", and does not serve beside the cluster " + ours + ". " + storage.SaveFirst +
-			"To keep this cluster, stop each such node, run spoolraft cluster reset on it, and start it again. " + storage.SeeRecovery}
+		w.Add(warning.OtherDataWaits, "restored, recovered or left-over data waits on "+others+", and does not serve beside the cluster "+ours+". "+storage.SaveFirst+
+			"To keep this cluster, stop each such node, run spoolraft cluster reset on it, and start it again. "+storage.SeeRecovery)
+		return w
 	}
-	texts = []string{statustext.SplitBrain + "this node belongs to the cluster " + ours + ", which has met " + others +
-		". A retried send can be stored in each cluster that serves. " + storage.SaveFirst +
-		"Choose one cluster. Stop all nodes of the other, run spoolraft cluster reset on each, and start them again. " +
-		"Clusters that are meant to be separate need different node ids and --join addresses. " + storage.SeeRecovery}
+	w.Add(warning.SplitBrain, "split brain: this node belongs to the cluster "+ours+", which has met "+others+
+		". A retried send can be stored in each cluster that serves. "+storage.SaveFirst+
+		"Choose one cluster. Stop all nodes of the other, run spoolraft cluster reset on each, and start them again. "+
+		"Clusters that are meant to be separate need different node ids and --join addresses. "+storage.SeeRecovery)
 	if v.IsLeftOver() {
-		texts = append(texts, statustext.LeftOver+": its cluster has been replaced, and too few of its voters answer. "+
+		w.Add(warning.LeftOver, "this node is left over: its cluster has been replaced, and too few of its voters answer. "+
 			"It serves again if they return with their data. Otherwise, save this node's data and replace the node")
 	}
-	return texts
+	return w
 }
 
 // activity describes one cluster, so that an operator can choose between two.

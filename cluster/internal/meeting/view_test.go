@@ -8,6 +8,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/discovery"
 	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/cluster/storage"
+	"github.com/spoolraft/spoolraft/internal/warning"
 )
 
 // These tests cover what the search leaves out: namesakes on other machines, join addresses and texts.
@@ -109,8 +110,8 @@ func TestASplitGivesEachSidesLastWrite(t *testing.T) {
 		"c of the cluster third (last write unknown)",
 		storage.SaveFirst,
 	} {
-		if text := v.Warnings()[0]; !strings.Contains(text, want) {
-			t.Errorf("the warning lacks %q: %s", want, text)
+		if w := v.Warnings(); w.WarningKinds[0] != warning.SplitBrain || !strings.Contains(w.Warnings[0], want) {
+			t.Errorf("want a split brain with %q, got %q", want, w)
 		}
 	}
 }

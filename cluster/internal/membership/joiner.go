@@ -16,6 +16,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/warning"
 )
 
 const (
@@ -44,6 +45,7 @@ type JoinResponse struct {
 	Lapse   mesh.Lapse `json:",omitempty"` // set if the joining node's data directory is an outdated copy, or a copy of one that another process uses
 
 	belowFloor bool // whether the member serves below this node's floor, so that this node has not sent its request
+	rejected   bool // whether a rejected certificate has kept every member from responding
 }
 
 // JoinerConfig holds what a [Joiner] needs from its node.
@@ -69,7 +71,7 @@ type JoinerConfig struct {
 // leader adds the node to the cluster and sends it the log.
 type Joiner struct {
 	cfg     JoinerConfig
-	waiting atomic.Pointer[string] // why the node is not a member yet, or nil
+	waiting atomic.Pointer[warning.Warning] // why the node is not a member yet, or nil
 }
 
 // NewJoiner returns a joiner.
@@ -78,13 +80,22 @@ func NewJoiner(cfg JoinerConfig) *Joiner { return &Joiner{cfg: cfg} }
 // Waiting returns the reason why the node is not a member yet, or nil if nothing prevents it from joining.
 func (j *Joiner) Waiting() error {
 	if why := j.waiting.Load(); why != nil {
-		return errors.New(*why)
+		return errors.New(why.Text)
 	}
 	return nil
 }
 
+// Warnings returns the reason of [Joiner.Waiting] for the cluster's status.
+func (j *Joiner) Warnings() (w warning.List) {
+	if why := j.waiting.Load(); why != nil {
+		w.Add(why.Kind, why.Text)
+	}
+	return w
+}
+
 const (
 	noResponse   = "no node of the cluster responds"
+	notFormed    = "the cluster is not formed yet: "
 	notJoined    = "this node has not joined the existing cluster yet: "
 	notRequested = "this node has no data, and waits to join a cluster. If there was one before, start its nodes, or recover or restore it. " +
 		"To create a new, empty cluster, run on one node: spoolraft cluster bootstrap --data DIR. " + storage.SeeRecovery
@@ -103,23 +114,24 @@ func (j *Joiner) findCluster() error {
 		self, peers := j.cfg.Announcement(), j.cfg.Discovery.Peers()
 		v := judge(self, peers, j.cfg.Floor)
 		if v.manual && !j.cfg.Requested() {
-			v = verdict{why: notRequested, warn: true}
+			j.report(warning.RecoveryNeeded, notFormed+notRequested, true)
+			v = verdict{}
 		}
 		if v.join != "" {
 			response := j.request(v.join, false)
 			if response.Welcome {
 				return j.join(v.join)
 			}
-			j.report(notJoined+response.Why, response.Warn)
+			j.reportRefusal(response)
 		} else if v.why != "" {
-			j.report("the cluster is not formed yet: "+v.why, v.warn)
+			j.report(warning.NotJoined, notFormed+v.why, v.warn)
 		}
 		if len(v.initialMembers) > 0 && (self.Expect == 1 || slices.Equal(v.initialMembers, initialMembers)) {
 			response := j.request(member.ClusterOf(v.initialMembers), false) // The cluster may already exist. If so, its members can report that this node's data directory was restored from an earlier copy.
 			if response.Lapse == mesh.LapseNone && !response.belowFloor {
 				return j.bootstrap(v.initialMembers, sharedBy(v.initialMembers, self, peers))
 			}
-			j.report(notJoined+response.Why, response.Warn)
+			j.reportRefusal(response)
 		}
 		initialMembers = v.initialMembers
 		select {
@@ -172,7 +184,7 @@ func (j *Joiner) join(cluster string) error {
 func (j *Joiner) AwaitMembership() {
 	for !j.RecordMembership() {
 		if response := j.request(j.cfg.Identity.ClusterID(), true); response.Why != "" {
-			j.report("this node is not part of the cluster yet: "+response.Why, response.Warn)
+			j.report(warning.NotJoined, "this node is not part of the cluster yet: "+response.Why, response.Warn)
 		}
 		select {
 		case <-time.After(joinRetryInterval):
@@ -198,9 +210,19 @@ func (j *Joiner) RecordMembership() bool {
 	return true
 }
 
+// reportRefusal reports why a cluster has not admitted this node. A certificate problem has no introduction, because
+// the command line also shows it among the warnings of other nodes.
+func (j *Joiner) reportRefusal(response JoinResponse) {
+	if response.rejected {
+		j.report(warning.CertificateRejected, response.Why, true)
+		return
+	}
+	j.report(warning.NotJoined, notJoined+response.Why, response.Warn)
+}
+
 // report logs why the node is still waiting, once per reason.
-func (j *Joiner) report(why string, warn bool) {
-	if was := j.waiting.Swap(&why); was != nil && *was == why {
+func (j *Joiner) report(kind, why string, warn bool) {
+	if was := j.waiting.Swap(&warning.Warning{Kind: kind, Text: why}); was != nil && was.Text == why {
 		return
 	}
 	level := slog.LevelInfo

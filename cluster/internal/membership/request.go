@@ -41,7 +41,7 @@ func (j *Joiner) request(cluster string, running bool) (best JoinResponse) {
 		case err != nil:
 			j.cfg.Log.Debug("a member did not respond", "peer", to, "error", err)
 			if problem := peer.CertificateProblem(self.NodeID, to.Node(), err); problem != "" && best.Why == noResponse {
-				best.Why, best.Warn = problem, true
+				best = JoinResponse{Why: problem, Warn: true, rejected: true}
 			}
 			continue
 		case response.Leader == to || response.Lapse != mesh.LapseNone:

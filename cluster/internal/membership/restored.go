@@ -8,6 +8,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/internal/lifecycle"
 	"github.com/spoolraft/spoolraft/cluster/internal/meeting"
 	"github.com/spoolraft/spoolraft/cluster/storage"
+	"github.com/spoolraft/spoolraft/internal/warning"
 )
 
 // This file keeps a restored or recovered node from serving beside another cluster.
@@ -63,10 +64,10 @@ func (j *Joiner) tryToServe() (started bool, err error) {
 	case err != nil:
 		return false, err
 	case len(others) > 0:
-		j.report(notServed(others), true)
+		j.report(warning.RecoveryNeeded, notServed(others), true)
 		return false, nil
 	case awaits != "" && !j.cfg.Requested():
-		j.report(notServedWithout(awaits), true)
+		j.report(warning.RecoveryNeeded, notServedWithout(awaits), true)
 		return false, nil
 	}
 	if err := j.cfg.Identity.Update(func(id *storage.Identity) { id.Unstarted, id.Awaits = false, "" }); err != nil {

@@ -6,8 +6,6 @@ import (
 	"errors"
 	"net"
 	"strings"
-
-	"github.com/spoolraft/spoolraft/internal/statustext"
 )
 
 var errNotForPeers = errors.New("its certificate does not allow client authentication, so it is not a peer certificate")
@@ -16,7 +14,7 @@ var errNotForPeers = errors.New("its certificate does not allow client authentic
 // other error. The text is the same for each attempt.
 func CertificateProblem(from, to string, err error) string {
 	describe := func(judge, holder, why string) string {
-		return statustext.CertificateProblem + judge + " rejects the peer certificate of " + holder + why +
+		return "certificate problem: " + judge + " rejects the peer certificate of " + holder + why +
 			". Check tls.crt on " + holder + " and ca.crt on " + judge + " before you stop any node. See docs/operations/tls.md"
 	}
 	invalid, isInvalid := errors.AsType[x509.CertificateInvalidError](err)

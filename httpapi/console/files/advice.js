@@ -5,7 +5,6 @@ import { h, notice, plural, span } from './ui.js';
 import { caps } from './spools.js';
 import { readTroubles, troubleNotices } from './trouble.js';
 import { undeliveredNotices } from './undelivered.js';
-import { saysCrowded, saysFull, saysStalled } from './warnings.js';
 
 /** A node's health as a label and a colour. */
 export function stateOf(node) {
@@ -21,10 +20,12 @@ export function stateOf(node) {
 
 const healthyVoters = now => `${now.votersWell} of ${plural(now.voters, 'voter')} ${now.votersWell === 1 ? 'is' : 'are'} healthy`;
 
-const stalled = now => now.warnings?.some(saysStalled);
+const warns = (now, kind) => now.warningDetails?.some(warning => warning.kind === kind);
+
+const stalled = now => warns(now, 'writes_stalled');
 
 /** Whether a warning, which has the remedy, names clients as the cause of a full node. */
-const crowded = now => now.warnings?.some(saysCrowded);
+const crowded = now => warns(now, 'node_crowded');
 
 /** The cluster's health as a colour, a label and a sentence. */
 export function verdict(now) {
@@ -54,7 +55,7 @@ export function aboutNodes(now) {
     of(those(node => node.full === 'disk' && !node.diskFull), 'bad', () => 'is short of disk space', 'Sends are rejected once this is true of a quorum. Consume the backlog or enlarge the disk.'),
     of(those(node => node.diskFull), 'bad', () => 'has a full disk', 'It rejects sends while it is the leader. Free some space or enlarge the disk.'),
     of(those(node => Math.abs(node.clockOffsetMs) > 1000), 'warn', node => `has a clock that is off by ${span(Math.abs(node.clockOffsetMs) / 1000)}`, 'Deduplication windows, delays and leases follow the leader’s clock. Fix time synchronization on that machine.'),
-    (now.warnings ?? []).filter(text => !now.nodes.some(({ name }) => saysFull(text, name))).map(text => notice('warn', 'Warning:', `${text}.`)), // A full node has its notice above.
+    (now.warningDetails ?? []).filter(({ kind }) => kind !== 'node_full').map(({ text }) => notice('warn', 'Warning:', `${text}.`)), // A full node has its notice above.
   ].flat().filter(Boolean);
 }
 

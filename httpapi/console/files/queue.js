@@ -14,7 +14,6 @@ import { lastReceive } from './queues.js';
 import { causeList } from './causes.js';
 import { describeSearch, findText, followMatches } from './search.js';
 import { applies } from './trouble.js';
-import { saysDebounced } from './warnings.js';
 
 const states = Object.keys(stateNames);
 const pick = ['', 'pick'];
@@ -207,4 +206,4 @@ const missingScopes = ({ settings: { paused } }, holdsDeadLetters) => [
 ].filter(Boolean).map(text => h('p', { class: 'soft' }, text));
 
 /** The warnings about a queue's coalescing. One about a debounced group would repeat its cause. */
-const warningsOf = ({ warnings = [] }) => warnings.filter(text => !saysDebounced(text)).map(text => notice('warn', 'Warning:', text));
+const warningsOf = ({ warningDetails = [] }) => warningDetails.filter(({ kind }) => kind !== 'debounced').map(({ text }) => notice('warn', 'Warning:', text));

@@ -16,7 +16,7 @@ import (
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/offline"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 	"github.com/spoolraft/spoolraft/internal/sleep"
-	"github.com/spoolraft/spoolraft/internal/statustext"
+	"github.com/spoolraft/spoolraft/internal/warning"
 )
 
 func clusterCommand() *cobra.Command {
@@ -111,17 +111,6 @@ func isLost(n client.Node) bool { return !n.Reachable }
 // weakened reports whether a broken link or a slow disk lets fewer voters fail than the healthy ones would allow.
 func weakened(o client.Cluster) bool { return o.MayFail < o.Well-(o.Voters/2+1) }
 
-// clocksSetBack reports whether deadlines pass late. That can last for hours, and is no reason to delay a restart.
-func clocksSetBack(o client.Cluster) bool { return warningOf(o, statustext.LogTimeAhead) != "" }
-
-// hasWrongClock reports whether a node's clock is far from the cluster's time.
-func hasWrongClock(o client.Cluster) bool { return warningOf(o, statustext.WrongClock) != "" }
-
-// hasRefusedFiles reports whether a node cannot apply one of its queue files.
-func hasRefusedFiles(o client.Cluster) bool {
-	return slices.ContainsFunc(o.Warnings, func(w string) bool { return strings.Contains(w, statustext.RefusedFiles) })
-}
-
 // problems lists what is wrong with the cluster, or returns "" if nothing is.
 func problems(o client.Cluster) string {
 	var faults []string
@@ -133,8 +122,12 @@ func problems(o client.Cluster) string {
 			faults = append(faults, n.Name+" is "+state)
 		}
 	}
-	if (len(faults) == 0 || o.ClusterID == "") && !allHealthy(o) && len(o.Warnings) > 0 {
-		return strings.Join(o.Warnings, "; ")
+	if (len(faults) == 0 || o.ClusterID == "") && !allHealthy(o) && len(o.WarningDetails) > 0 {
+		var texts []string
+		for _, w := range o.WarningDetails {
+			texts = append(texts, w.Text)
+		}
+		return strings.Join(texts, "; ")
 	}
 	if !o.Healthy && len(faults) == 0 {
 		faults = append(faults, "the leader is not serving yet")
@@ -186,8 +179,8 @@ const maxClockOffsetMs = 5000
 func printCluster(c *cobra.Command, o client.Cluster) error {
 	out := c.OutOrStdout()
 	fmt.Fprintln(out, describe(o))
-	for _, w := range o.Warnings {
-		fmt.Fprintln(out, "Warning: "+w+".")
+	for _, w := range o.WarningDetails {
+		fmt.Fprintln(out, "Warning: "+w.Text+".")
 	}
 	if o.BackupAgeMs != 0 {
 		fmt.Fprintln(out, describeBackup(time.Duration(o.BackupAgeMs)*time.Millisecond))
@@ -233,10 +226,11 @@ func describe(o client.Cluster) string {
 		return "There is no cluster yet, as " + o.SeenBy + " sees it."
 	case o.Healthy:
 		how := "is well"
-		isImpaired := o.Well < o.Voters || weakened(o) || clocksSetBack(o) || hasWrongClock(o) || certificateProblemOf(o) != ""
-		hasMetAnother := splitOf(o) != "" || otherDataWaits(o)
-		if isImpaired || hasMetAnother || hasRefusedFiles(o) {
+		switch {
+		case o.Well < o.Voters || weakened(o) || warnsOfImpairment(o):
 			how = "goes on, but not all is well"
+		case warns(o, warning.Unknown): // It may be harmless, like a held upgrade, so it changes no exit code.
+			how = "goes on, but read its warnings"
 		}
 		return fmt.Sprintf("Cluster %s %s: %s leads, %d of %d voters are well, %d more may fail.", o.ClusterID, how, o.Leader, o.Well, o.Voters, o.MayFail)
 	case o.Leader == "":

@@ -100,7 +100,7 @@ func TestClusterExitCodes(t *testing.T) {
 		{"no majority", "cluster status", []reply{noLeader}, exit.Failed, 1, "n1 knows no leader, n2 is not heard of for 1m1s"},
 		{"no majority, as JSON", "cluster status --json", []reply{noLeader}, exit.Failed, 1, "no healthy quorum"},
 		{"no majority, and where to read on", "cluster status", []reply{noLeader}, exit.Failed, 1, "docs/operations/recovery.md"},
-		{"a split", "cluster status", []reply{{status: 200, body: `{"warnings":["split brain: c2"],` + three.body[1:]}}, exit.Failed, 1, "split brain: c2"},
+		{"a split", "cluster status", []reply{{status: 200, body: `{"warningDetails":[{"kind":"split_brain","text":"split brain: c2"}],` + three.body[1:]}}, exit.Failed, 1, "split brain: c2"},
 		{"one dead for long", "cluster status --wait 1s", []reply{twoOfThree}, exit.Failed, -1, "n3 is not heard of"},
 		{"a leader that begins", "cluster status", []reply{{status: 200, body: `{"clusterId":"c1","leader":"n1","nodes":[` + nodeJSON(1, "leader", true) + `]}`}}, exit.Failed, 1, "the leader is not serving yet"},
 		{"nobody listens", "cluster status --api " + parts.RefusingURL(t), nil, exit.Failed, 0, "connection refused. Start the server, or specify another node with --api"},
@@ -113,7 +113,7 @@ func TestClusterExitCodes(t *testing.T) {
 		{"transfer to nobody", "cluster transfer n9", []reply{refusal(404, "node_not_found")}, exit.Refused, 1, "node_not_found"},
 		{"transfer, unknown", "cluster transfer", []reply{refusal(500, "operation_unconfirmed")}, exit.Unknown, 1, "cluster status"},
 		{"add, nobody comes", "cluster add n4 --wait 1s", []reply{three}, exit.Failed, -1, "n4 is not a voter after 1s: n4 has not joined yet"},
-		{"add, in a split", "cluster add n4 --wait 1s", []reply{{status: 200, body: `{"warnings":["split brain: c2"],` + three.body[1:]}}, exit.Failed, -1, "waiting: n4 has not joined yet, and may belong to a second cluster"},
+		{"add, in a split", "cluster add n4 --wait 1s", []reply{{status: 200, body: `{"warningDetails":[{"kind":"split_brain","text":"split brain: c2"}],` + three.body[1:]}}, exit.Failed, -1, "waiting: n4 has not joined yet, and may belong to a second cluster"},
 		{"add, no answer at first", "cluster add n3", []reply{refusal(500, "operation_unconfirmed"), three, three}, 0, 3, "waiting: "},
 		{"add, no answer and no wait", "cluster add n3 --wait 0", []reply{refusal(500, "operation_unconfirmed")}, exit.Failed, 1, "operation_unconfirmed"},
 		{"add, the new node answers first", "cluster add n2", []reply{clusterReply(false, 0, 0, nodeJSON(2, "joining", true)), two}, 0, 3, "n2 is waiting to join"},
@@ -175,13 +175,13 @@ func TestTwoClustersAtTheAddresses(t *testing.T) {
 
 func TestANodeThatIsLeftOverIsNoSecondCluster(t *testing.T) {
 	serve := func(cluster, warnings string) string {
-		body := `{"warnings":[` + warnings + `],` + strings.Replace(three.body[1:], "c1", cluster, 1)
+		body := `{"warningDetails":[` + warnings + `],` + strings.Replace(three.body[1:], "c1", cluster, 1)
 		server := httptest.NewServer(&fake{t: t, replies: []reply{{status: 200, body: body}}})
 		t.Cleanup(server.Close)
 		return server.URL
 	}
-	old := serve("c0", `"split brain: c1","this node is left over: its cluster has been replaced"`)
-	rebuilt := serve("c1", `"restored, recovered or left-over data waits on n3"`)
+	old := serve("c0", `{"kind":"split_brain","text":"c1"},{"kind":"left_over","text":"replaced"}`)
+	rebuilt := serve("c1", `{"kind":"other_data_waits","text":"on n3"}`)
 	for addresses, want := range map[string]int{old: exit.Failed, old + "," + rebuilt: exit.Done, rebuilt + "," + old: exit.Done} {
 		for _, command := range []string{"cluster status", "cluster add n1"} {
 			got := runAlone("", append(strings.Fields(command), "--key", "secret", "--api", addresses))

@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -13,14 +14,12 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/client"
-	"github.com/spoolraft/spoolraft/internal/statustext"
+	"github.com/spoolraft/spoolraft/cluster/storage"
+	"github.com/spoolraft/spoolraft/internal/warning"
 )
 
-const (
-	// surveyTimeout is how long a node may take to respond when the CLI asks all addresses at once.
-	surveyTimeout = 2 * time.Second
-	ownRejection  = statustext.CertificateProblem + "this command rejects the API certificate at "
-)
+// surveyTimeout is how long a node may take to respond when the CLI asks all addresses at once.
+const surveyTimeout = 2 * time.Second
 
 // nodeView is the response of one address to a request for the status.
 type nodeView struct {
@@ -56,22 +55,12 @@ func (v nodeView) standing() standing {
 }
 
 // isFromOutside reports whether a status comes from a node that does not know the cluster's members.
-func isFromOutside(o client.Cluster) bool { return o.ClusterID == "" || isLeftOver(o) }
+func isFromOutside(o client.Cluster) bool { return o.ClusterID == "" || warns(o, warning.LeftOver) }
 
 // certificateProblem returns a warning if this command has rejected the certificate at the address.
 func (v nodeView) certificateProblem() string {
 	if rejected, ok := errors.AsType[*tls.CertificateVerificationError](v.err); ok {
-		return fmt.Sprintf("%s%s: %v", ownRejection, v.address, rejected.Err)
-	}
-	return ""
-}
-
-// certificateProblemOf returns the first rejected certificate that a status names, or "".
-func certificateProblemOf(o client.Cluster) string {
-	for _, w := range o.Warnings {
-		if at := strings.Index(w, statustext.CertificateProblem); at >= 0 { // A node that waits to join says that first.
-			return w[at:]
-		}
+		return fmt.Sprintf("certificate problem: this command rejects the API certificate at %s: %v", v.address, rejected.Err)
 	}
 	return ""
 }
@@ -118,19 +107,18 @@ func (r *remote) bestStatus(o client.Cluster, views []nodeView) client.Cluster {
 		}
 	}
 	for _, v := range views {
-		problem := v.certificateProblem()
-		if problem != "" && !slices.Contains(best.Warnings, problem) {
+		if problem := v.certificateProblem(); problem != "" {
 			// The cluster may serve at that address, so a node must not suggest a restore or a bootstrap.
 			if best.ClusterID == "" {
-				best.Warnings = slices.DeleteFunc(best.Warnings, suggestsRecovery)
+				best.WarningDetails = slices.DeleteFunc(best.WarningDetails, suggestsRecovery)
 			}
-			best.Warnings = append(best.Warnings, problem)
+			addWarning(&best.Cluster, apiCertificateRejected, problem)
 		}
 	}
 	return best.Cluster
 }
 
-func suggestsRecovery(warning string) bool { return strings.Contains(warning, statustext.SeeRecovery) }
+func suggestsRecovery(w client.Warning) bool { return w.Kind == warning.RecoveryNeeded }
 
 // refusalOf returns the client's error if a node has refused the request, and nil otherwise.
 func refusalOf(err error) *client.Error {
@@ -184,19 +172,40 @@ func (r *remote) viewAt(ctx context.Context, address string) nodeView {
 func (r *remote) surveyed(ctx context.Context, o client.Cluster) client.Cluster {
 	views := r.survey(ctx, surveyTimeout, func(nodeView) bool { return false })
 	o = r.bestStatus(o, views)
-	firstProblem := certificateProblemOf(o)
-	namesPeerProblem := firstProblem != "" && !strings.HasPrefix(firstProblem, ownRejection)
-	o.Warnings = append(o.Warnings, compareClusters(views)...)
+	namesPeerProblem := warns(o, warning.CertificateRejected)
+	if split := compareClusters(views); split != "" {
+		addWarning(&o, warning.SplitBrain, split)
+	}
 	for _, v := range views {
 		waitsOutside := v.err == nil && v.ClusterID == "" && o.ClusterID != ""
-		peerProblem := certificateProblemOf(v.Cluster)
+		peerProblem := warningOf(v.Cluster, warning.CertificateRejected)
 		switch {
-		case peerProblem != "" && !namesPeerProblem && !slices.Contains(o.Warnings, peerProblem):
-			o.Warnings = append(o.Warnings, peerProblem)
+		case peerProblem != "" && !namesPeerProblem:
+			addWarning(&o, warning.CertificateRejected, peerProblem)
 		case waitsOutside:
-			o.Warnings = append(o.Warnings, v.SeenBy+" at "+v.address+
+			addWarning(&o, warning.NotJoined, v.SeenBy+" at "+v.address+
 				" is running, but has not joined this cluster yet. If this lasts, check its log, its --join addresses and its gossip keys")
 		}
 	}
 	return o
+}
+
+// compareClusters returns a warning if different clusters answer at the command's addresses. The nodes cannot
+// notice that if they do not reach each other.
+func compareClusters(views []nodeView) string {
+	at := make(map[string][]string)
+	for _, v := range views {
+		if v.standing() >= withoutLeader {
+			at[v.ClusterID] = append(at[v.ClusterID], v.address)
+		}
+	}
+	if len(at) < 2 {
+		return ""
+	}
+	var texts []string
+	for _, id := range slices.Sorted(maps.Keys(at)) {
+		texts = append(texts, "the cluster "+id+" answers at "+strings.Join(at[id], ", "))
+	}
+	return "split brain: " + strings.Join(texts, ", but ") + ". A retried send can be stored in each. " + storage.SaveFirst +
+		"Correct the addresses, or stop and reset the nodes of all clusters but one"
 }

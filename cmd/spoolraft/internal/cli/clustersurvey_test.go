@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/test/support/parts"
 )
@@ -44,9 +43,9 @@ func TestStatusSpeaksForTheCluster(t *testing.T) {
 	untrusted := untrustedServer(t)
 	var (
 		healthy  = serve(200, three.body)
-		empty    = serve(200, `{"seenBy":"n4","warnings":["restore it, or run cluster bootstrap. `+storage.SeeRecovery+`"]}`)
+		empty    = serve(200, `{"seenBy":"n4","warningDetails":[{"kind":"recovery_needed","text":"restore it, or run cluster bootstrap"}]}`)
 		cutOff   = serve(200, `{"clusterId":"c1","seenBy":"n3"}`)
-		rejected = serve(200, `{"clusterId":"c1","seenBy":"n3","warnings":["certificate problem: n1 rejects n3"]}`)
+		rejected = serve(200, `{"clusterId":"c1","seenBy":"n3","warningDetails":[{"kind":"certificate_rejected","text":"certificate problem: n1 rejects n3"}]}`)
 		down     = parts.RefusingURL(t)
 	)
 	check := func(a, b string, code int, want string, flags ...string) {
@@ -75,7 +74,7 @@ func TestStatusSpeaksForTheCluster(t *testing.T) {
 	check(healthy, untrusted.URL+","+rejected, exit.Done, "n1 rejects n3")
 
 	const reason = "1 of 3 voters responds"
-	joining := serve(200, `{"seenBy":"n4","warnings":["`+reason+`"]}`)
+	joining := serve(200, `{"seenBy":"n4","warningDetails":[{"kind":"not_joined","text":"`+reason+`"}]}`)
 	check(joining, untrusted.URL, exit.Failed, reason)
 	check(joining, untrusted.URL, exit.Failed, `"seenBy"`, "--json")
 }

@@ -3,12 +3,12 @@ package server
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/spoolraft/spoolraft/channel/host"
 	"github.com/spoolraft/spoolraft/cluster"
 	"github.com/spoolraft/spoolraft/httpapi"
+	"github.com/spoolraft/spoolraft/internal/warning"
 )
 
 // administration adapts a node to the interface that the API's cluster routes use.
@@ -23,14 +23,20 @@ func (a administration) Overview(ctx context.Context) httpapi.ClusterOverview {
 	o := a.Node.Overview(ctx)
 	out := httpapi.ClusterOverview{
 		ClusterID: o.ClusterID, Term: o.Term, Leader: o.Leader, SeenBy: o.SeenBy, Voters: o.Voters, Well: o.Well,
-		Healthy: o.Healthy, MayFail: o.MayFail, Warnings: slices.Concat(o.Warnings, fileWarnings(a.Notes()), a.channels.SharedGroups()), Nodes: make([]httpapi.ClusterNode, len(o.Members)),
+		Healthy: o.Healthy, MayFail: o.MayFail, Nodes: make([]httpapi.ClusterNode, len(o.Members)),
 	}
 	for i, m := range o.Members {
 		out.Nodes[i] = httpapi.ClusterNode(m)
 	}
+	var w warning.List
+	w.Append(o.List)
+	w.Append(fileWarnings(a.Notes()))
+	w.Add(warning.KafkaGroupShared, a.channels.SharedGroups()...)
 	if a.backup != nil {
 		out.BackupAgeMs = a.backup.ageMs(decodeReports(a.Notes()), time.Now())
 	}
+	out.Warnings = w.Warnings
+	out.WarningDetails = w.Details()
 	return out
 }
 

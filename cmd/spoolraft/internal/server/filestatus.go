@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/certs"
+	"github.com/spoolraft/spoolraft/internal/warning"
 )
 
 // These flags name the files that must be the same on all nodes.
@@ -31,7 +32,7 @@ func shorten(hash digest) string { return hex.EncodeToString(hash[:6]) }
 // fileReport is what a node tells the other members about its key and certificate files. Nodes of
 // different versions exchange it as JSON, so its field names must not change.
 type fileReport struct {
-	Warnings     []string          `json:",omitempty"`
+	warning.List
 	LastBackup   int64             `json:",omitempty"` // see [lastBackup]
 	Fingerprints map[string]string // a fingerprint of each key file, by the name of its flag
 }
@@ -80,16 +81,12 @@ func (f *fileStatus) update(notes map[string]string) {
 	for _, file := range s.files {
 		f.rejected.WithLabelValues(file.flag).Set(oneIf(file.failed != nil))
 		if file.failed != nil {
-			report.Warnings = append(report.Warnings, fmt.Sprintf(
+			report.Add(warning.FileRejected, fmt.Sprintf(
 				"%s rejected a change to --%s, so the previous version stays in use and the node cannot restart: %v", f.node, file.flag, file.failed))
 		}
 	}
-	for use, identity := range map[string]*certs.Identity{"api": s.api, "peer": s.peers} {
-		if identity != nil {
-			report.Warnings = append(report.Warnings, f.checkChain(use, identity)...)
-		}
-	}
-	slices.Sort(report.Warnings)
+	report.Append(f.checkChain("api", s.api))
+	report.Append(f.checkChain("peer", s.peers))
 	encoded, _ := json.Marshal(report) // Strings always encode.
 	f.encoded.Store(new(string(encoded)))
 
@@ -101,20 +98,23 @@ func (f *fileStatus) update(notes map[string]string) {
 
 // checkChain sets the metrics of a certificate chain, and returns its warnings. It judges each certificate,
 // because a CA needs more notice than the short-lived certificates below it.
-func (f *fileStatus) checkChain(use string, identity *certs.Identity) (warnings []string) {
+func (f *fileStatus) checkChain(use string, identity *certs.Identity) (w warning.List) {
+	if identity == nil {
+		return w
+	}
 	highest := notDue
 	for _, c := range identity.Chain() {
 		highest = max(highest, urgencyOf(c))
 		if when := describeExpiry(c); when != "" {
-			warnings = append(warnings, fmt.Sprintf("%q in the %s certificate chain of %s %s: renew it", c.Subject.CommonName, use, f.node, when))
+			w.Add(warning.CertificateExpires, fmt.Sprintf("%q in the %s certificate chain of %s %s: renew it", c.Subject.CommonName, use, f.node, when))
 		}
 	}
 	if identity.Truncated() {
-		warnings = append(warnings, fmt.Sprintf("an intermediate in the %s certificate chain of %s is incomplete: copy its tls.crt again", use, f.node))
+		w.Add(warning.CertificateIncomplete, fmt.Sprintf("an intermediate in the %s certificate chain of %s is incomplete: copy its tls.crt again", use, f.node))
 	}
 	f.expiry.WithLabelValues(use).Set(float64(identity.FirstToExpire().NotAfter.Unix()))
 	f.renewal.WithLabelValues(use).Set(float64(highest))
-	return warnings
+	return w
 }
 
 func oneIf(condition bool) float64 {
@@ -154,15 +154,15 @@ func groupByFingerprint(reports map[string]fileReport, flag string) (groups []st
 
 // fileWarnings returns the status warnings about the nodes' key and certificate files, including key files
 // that differ between nodes. The argument notes maps each node's name to its [fileReport] in JSON.
-func fileWarnings(notes map[string]string) (warnings []string) {
+func fileWarnings(notes map[string]string) (w warning.List) {
 	reports := decodeReports(notes)
 	for _, node := range slices.Sorted(maps.Keys(reports)) {
-		warnings = append(warnings, reports[node].Warnings...)
+		w.Append(reports[node].List)
 	}
 	for _, flag := range []string{flagKeys, flagGossipKeys, flagSQSKeys} {
 		if groups := groupByFingerprint(reports, flag); len(groups) > 1 {
-			warnings = append(warnings, fmt.Sprintf("the keys in --%s differ between nodes (%s): give every node the same file", flag, strings.Join(groups, " versus ")))
+			w.Add(warning.KeysDiffer, fmt.Sprintf("the keys in --%s differ between nodes (%s): give every node the same file", flag, strings.Join(groups, " versus ")))
 		}
 	}
-	return warnings
+	return w
 }

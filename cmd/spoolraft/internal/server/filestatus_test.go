@@ -60,7 +60,7 @@ func TestFileStatus(t *testing.T) {
 				notes[n.node] = n.note()
 			}
 		}
-		got := strings.Join(fileWarnings(notes), "\n")
+		got := strings.Join(fileWarnings(notes).Warnings, "\n")
 		if !strings.Contains(got, warning) || strings.Contains(got, "\n") || (got == "") != (warning == "") || strings.Contains(fmt.Sprint(notes), "secret-key") {
 			t.Errorf("the warnings are %q, want only %q", got, warning)
 		}

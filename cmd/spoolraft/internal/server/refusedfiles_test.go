@@ -53,8 +53,8 @@ func TestARefusedQueueFileHoldsItsTopicsAndIsRetried(t *testing.T) {
 		}
 	}
 
-	note := report.addTo(func() string { return `{"Warnings":["another"]}` })
-	warnings := func() string { return strings.Join(fileWarnings(map[string]string{"n1": note()}), "\n") }
+	note := report.addTo(func() string { return `{"Warnings":["another"],"WarningKinds":["file_rejected"]}` })
+	warnings := func() string { return strings.Join(fileWarnings(map[string]string{"n1": note()}).Warnings, "\n") }
 	for _, want := range []string{"another\nn1 cannot apply", "dead.yaml (the default spool has reached its quota of 1 queues)", "these topics: new, old"} {
 		if !strings.Contains(warnings(), want) {
 			t.Errorf("the warnings lack %q: %s", want, warnings())

@@ -12,7 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/queuefile"
-	"github.com/spoolraft/spoolraft/internal/statustext"
+	"github.com/spoolraft/spoolraft/internal/warning"
 )
 
 // maxNamed limits the files and the topics that a warning names, because it travels with every ping.
@@ -43,7 +43,7 @@ func (r *refusedReport) set(files []queuefile.File, causes []error, held *heldTo
 			refused = append(refused, text)
 		}
 	}
-	warning := r.node + statustext.RefusedFiles + firstFew(append(refused, dependent...))
+	warning := r.node + " cannot apply these queue files: " + firstFew(append(refused, dependent...))
 	if held != nil {
 		warning += ". Until that is corrected, it accepts no publish to these topics: " + firstFew(slices.Sorted(maps.Keys(*held)))
 	}
@@ -69,13 +69,13 @@ func (r *refusedReport) addTo(note func() string) func() string {
 		note = func() string { return "" }
 	}
 	return func() string {
-		warning := r.warning.Load()
-		if warning == nil {
+		text := r.warning.Load()
+		if text == nil {
 			return note()
 		}
 		var report fileReport
 		_ = json.Unmarshal([]byte(note()), &report) // An empty note leaves it empty.
-		report.Warnings = append(report.Warnings, *warning)
+		report.Add(warning.QueueFilesRefused, *text)
 		encoded, _ := json.Marshal(report) // Strings always encode.
 		return string(encoded)
 	}

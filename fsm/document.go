@@ -19,9 +19,11 @@ const (
 	APIKeyDocument    DocumentKind = 3 // the permissions of an API key, named by the key's digest
 	KeyStoresDocument DocumentKind = 4 // the list of stores that hold a channel's deduplication keys, named after that channel
 	ScheduleDocument  DocumentKind = 5 // a schedule, named by its [ScheduleID]; a put with version 0 only creates one
+
+	DeclarationsDocument DocumentKind = 6 // what the nodes have declared from their queue files; a put with version 0 only creates one
 )
 
-func (k DocumentKind) known() bool { return k >= ChannelDocument && k <= ScheduleDocument }
+func (k DocumentKind) known() bool { return k >= ChannelDocument && k <= DeclarationsDocument }
 
 // document is a piece of configuration that the machine stores but, apart from [keyWithout] and [scheduledMessage], does not
 // interpret. It is an immutable value.
@@ -51,10 +53,11 @@ func (m *Machine) putDocument(c *Command) Result {
 		return m.putSchedule(c)
 	}
 	was, exists := m.document(c.Kind, c.Name)
+	isConditional := c.Version != 0 || c.Kind == DeclarationsDocument
 	switch {
 	case c.Kind == ChannelDocument && m.reservesName(c.Name):
 		return Result{Code: CodeInvalidCommand}
-	case c.Version != 0 && c.Version != was.version:
+	case isConditional && c.Version != was.version:
 		return Result{Code: CodeVersionConflict, Version: was.version}
 	case !exists && m.documentCount(c.Kind) >= MaxDocuments:
 		return Result{Code: CodeDocumentLimit, Max: MaxDocuments}
@@ -107,6 +110,8 @@ func (m *Machine) plain(kind DocumentKind) tree.Map[string, document] {
 		return m.apiKeys
 	case KeyStoresDocument:
 		return m.keyStores
+	case DeclarationsDocument:
+		return m.declared
 	}
 	return m.connectors
 }

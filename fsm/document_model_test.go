@@ -42,9 +42,9 @@ func (a *author) channelCommand(t *rapid.T, c fsm.Command) fsm.Command {
 		c.Name = oneOf(t, "odd", "", "no spaces")
 	}
 	if c.Op == fsm.OpPutDocument || c.Op == fsm.OpDeleteDocument {
-		c.Kind = oneOf(t, "kind", fsm.ChannelDocument, fsm.ChannelDocument, fsm.ChannelDocument, fsm.ConnectorDocument, fsm.APIKeyDocument, fsm.KeyStoresDocument)
+		c.Kind = oneOf(t, "kind", fsm.ChannelDocument, fsm.ChannelDocument, fsm.ChannelDocument, fsm.ConnectorDocument, fsm.APIKeyDocument, fsm.KeyStoresDocument, fsm.DeclarationsDocument)
 		if seldom(t, "odd kind", 40) {
-			c.Kind = oneOf[fsm.DocumentKind](t, "odd", 0, 6)
+			c.Kind = oneOf[fsm.DocumentKind](t, "odd", 0, 7)
 		}
 		c.Version = oneOf[uint64](t, "version", 0, 0, 0, 1, 2, 3)
 		if c.Op == fsm.OpPutDocument {
@@ -140,7 +140,7 @@ func documentListings() []fsm.Query {
 
 func documentQueries() (queries []fsm.Query) {
 	for _, name := range append(documentNames, "missing") {
-		for _, kind := range []fsm.DocumentKind{fsm.ChannelDocument, fsm.ConnectorDocument, fsm.APIKeyDocument, fsm.KeyStoresDocument} {
+		for _, kind := range []fsm.DocumentKind{fsm.ChannelDocument, fsm.ConnectorDocument, fsm.APIKeyDocument, fsm.KeyStoresDocument, fsm.DeclarationsDocument} {
 			queries = append(queries, fsm.Query{Kind: fsm.QueryDocument, Document: kind, Name: name})
 		}
 		for _, key := range keys {

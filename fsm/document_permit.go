@@ -48,9 +48,12 @@ func (p Permit) Documents() iter.Seq2[DocumentKind, DocumentInfo] {
 	}
 }
 
+// canPermit reports whether a permit may name a document of this kind.
+func (k DocumentKind) canPermit() bool { return k >= ChannelDocument && k <= ScheduleDocument }
+
 func (p Permit) wellFormed() bool {
 	for rest := p.binary; rest != ""; rest = rest[2+int(rest[1])+permitVersionBytes:] {
-		if len(rest) < 2 || len(rest) < 2+int(rest[1])+permitVersionBytes || !DocumentKind(rest[0]).known() {
+		if len(rest) < 2 || len(rest) < 2+int(rest[1])+permitVersionBytes || !DocumentKind(rest[0]).canPermit() {
 			return false
 		}
 	}

@@ -146,6 +146,9 @@ func fill(t *testing.T, b *fsm.Builder, image *fsm.Image) {
 	for d := range image.KeyStores() {
 		check(b.AddKeyStores(d))
 	}
+	for d := range image.Declarations() {
+		check(b.AddDeclarations(d))
+	}
 	for r := range image.Receipts() {
 		check(b.AddReceipt(r))
 	}

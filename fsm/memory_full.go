@@ -69,7 +69,7 @@ func (f *FullNode) Advice() string {
 func (c *Command) Stores() bool { return c.Adds() || c.Op == OpAckAndSend }
 
 // Adds reports whether the command's purpose is to add state. It reports false for a command that also
-// removes something, and for writing the list of a channel's deduplication stores (a [KeyStoresDocument]).
+// removes something, and for the nodes' own records (a [KeyStoresDocument] or a [DeclarationsDocument]).
 // It also reports false for writing an API key, because an operator may need a new key in order to free
 // space.
 func (c *Command) Adds() bool {
@@ -77,7 +77,7 @@ func (c *Command) Adds() bool {
 	case OpSend, OpSendInOrder, OpSendMany, OpClaim, OpClaimAndSend, OpMarkAndSend, OpCreateQueue, OpCreateSpool, OpCreateTopic, OpSubscribe:
 		return true
 	case OpPutDocument:
-		return c.Kind != APIKeyDocument && c.Kind != KeyStoresDocument
+		return c.Kind != APIKeyDocument && c.Kind != KeyStoresDocument && c.Kind != DeclarationsDocument
 	case OpUpdateThisQueue, OpUpdateTopic:
 		return c.Metadata != nil
 	}

@@ -259,6 +259,9 @@ func (q *Query) Needs() Version {
 	if q.Kind == QueryDocuments && q.Tenant != "" {
 		return ManySchedules
 	}
+	if q.Document == DeclarationsDocument {
+		return Declarations
+	}
 	return 0
 }
 

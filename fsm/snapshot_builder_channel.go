@@ -73,6 +73,9 @@ func (b *Builder) AddAPIKey(r DocumentRecord) error { return b.addPlain(APIKeyDo
 // after its channel. Lists must be added in ascending order of name.
 func (b *Builder) AddKeyStores(r DocumentRecord) error { return b.addPlain(KeyStoresDocument, r) }
 
+// AddDeclarations adds a document of kind [DeclarationsDocument]. They must be added in ascending order of name.
+func (b *Builder) AddDeclarations(r DocumentRecord) error { return b.addPlain(DeclarationsDocument, r) }
+
 func (b *Builder) addPlain(kind DocumentKind, r DocumentRecord) error {
 	b.endChannel()
 	all := b.m.plain(kind)

@@ -25,6 +25,7 @@ func (m *Machine) Image() *Image {
 	c.spools, c.queues, c.due, c.working = m.spools.Copy(), m.queues.Copy(), m.due.Copy(), m.working.Copy()
 	c.channels, c.connectors, c.apiKeys, c.channelsDue = m.channels.Copy(), m.connectors.Copy(), m.apiKeys.Copy(), m.channelsDue.Copy()
 	c.keyStores = m.keyStores.Copy()
+	c.declared = m.declared.Copy()
 	c.schedules = m.schedules.copy()
 	c.receipts = m.receipts.image()
 	c.calls = m.calls.image()
@@ -280,6 +281,9 @@ func (i *Image) APIKeys() iter.Seq[DocumentRecord] { return i.plain(APIKeyDocume
 // KeyStores yields the documents of kind [KeyStoresDocument], ordered by name. Each one lists where a
 // channel stores its deduplication keys.
 func (i *Image) KeyStores() iter.Seq[DocumentRecord] { return i.plain(KeyStoresDocument) }
+
+// Declarations yields the documents of kind [DeclarationsDocument], ordered by name.
+func (i *Image) Declarations() iter.Seq[DocumentRecord] { return i.plain(DeclarationsDocument) }
 
 func (i *Image) plain(kind DocumentKind) iter.Seq[DocumentRecord] {
 	return func(yield func(DocumentRecord) bool) {

@@ -20,7 +20,7 @@ const (
 	// LastVersion is the latest version that this program supports. The first change after a
 	// release raises it by one, and all further changes share that number until the next
 	// release.
-	LastVersion Version = 34
+	LastVersion Version = 35
 )
 
 // These constants name the changes to the machine's rules, each with the version that
@@ -229,6 +229,9 @@ const (
 
 	// TenantGroups lets a message have both a tenant and a group.
 	TenantGroups Version = 34
+
+	// Declarations adds [DeclarationsDocument].
+	Declarations Version = 35
 )
 
 // laterOps maps each command after [BaseVersion] to the version that introduced it.
@@ -273,11 +276,8 @@ func (c *Command) Needs() Version {
 	if options != 0 {
 		v = max(v, options.needs())
 	}
-	if c.Kind == KeyStoresDocument && fieldsOf(c.Op)&hasDocument != 0 {
-		v = max(v, KeyStores)
-	}
-	if c.Kind == ScheduleDocument && fieldsOf(c.Op)&hasDocument != 0 {
-		v = max(v, Schedules)
+	if fieldsOf(c.Op)&hasDocument != 0 {
+		v = max(v, c.Kind.needs())
 	}
 	if c.Permit != (Permit{}) {
 		v = max(v, Permits)
@@ -314,6 +314,19 @@ func (op Op) needs() Version {
 		return laterOps[op]
 	}
 	return LastVersion + 1 // No known version has this command.
+}
+
+// needs returns the version that introduced the kind of document, or 0 if it needs no adopted version.
+func (k DocumentKind) needs() Version {
+	switch k {
+	case KeyStoresDocument:
+		return KeyStores
+	case ScheduleDocument:
+		return Schedules
+	case DeclarationsDocument:
+		return Declarations
+	}
+	return 0
 }
 
 // AdoptRules returns the command that upgrades a cluster to log version v. The caller sets founding while

@@ -76,6 +76,7 @@ func everyCargo() []cargo {
 		{"KeepRetention", 30, []fsm.Op{fsm.OpRelease}, func(c *fsm.Command) { c.KeepRetention, c.Reason = true, "why" }},
 		{"StoresVersion", 30, []fsm.Op{fsm.OpClaimAndSend}, func(c *fsm.Command) { c.StoresVersion = 300 }},
 		{"Scope", 31, []fsm.Op{fsm.OpSend}, func(c *fsm.Command) { c.Keyed, c.Attempt, c.Scope = true, 0, &fsm.KeyScope{OtherKey: aKey()} }},
+		{"Kind", 35, []fsm.Op{fsm.OpPutDocument, fsm.OpDeleteDocument}, func(c *fsm.Command) { c.Kind = fsm.DeclarationsDocument }},
 		{"Call", 34, []fsm.Op{fsm.OpSend, fsm.OpSendMany}, func(c *fsm.Command) { c.Call = &fsm.Call{} }},
 		{"WaitedMs", 31, receives, func(c *fsm.Command) { c.WaitedMs = 1 }},
 		{"AddressHash", 31, receives, func(c *fsm.Command) { c.AddressHash = 1 }},

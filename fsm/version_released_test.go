@@ -262,6 +262,8 @@ func TestGoldenSession33(t *testing.T) { golden(t, "session33.golden", session(t
 
 func TestGoldenSession34(t *testing.T) { golden(t, "session34.golden", session(t, 34)) }
 
+func TestGoldenSession35(t *testing.T) { golden(t, "session35.golden", session(t, 35)) }
+
 func session(t *testing.T, rules fsm.Version) []goldenLine {
 	m := fsm.New()
 	source := rand.NewPCG(1, 2)

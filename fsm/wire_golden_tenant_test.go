@@ -30,6 +30,11 @@ func tenantGroupCommands() []namedCommand {
 	return []namedCommand{{"send with a tenant and a group", inTenant(send, "acme")}}
 }
 
+// declarationCommands returns commands that need log version 35.
+func declarationCommands() []namedCommand {
+	return []namedCommand{{"put declarations", fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.DeclarationsDocument, Name: "0a", Payload: "{}"}}}
+}
+
 // refusalCommands returns commands that need log version 30.
 func refusalCommands() []namedCommand {
 	lease := fsm.Token{Sort: fsm.Lease, Queue: 1, Message: 2, Moves: 1}

@@ -14,7 +14,7 @@ import (
 
 // Version is the newest format version. This package reads every version from 1, and writes the
 // lowest one that can hold the state.
-const Version = 9
+const Version = 10
 
 // versionOf returns the lowest format version that can hold the state, so that a rollback can read
 // the snapshot until the cluster adopts a later log version.
@@ -28,8 +28,11 @@ const Version = 9
 //   - Version 7 added the fields of log version [fsm.SpareSlots].
 //   - Version 8 added the fields of log version [fsm.SparedMessages].
 //   - Version 9 added the records of log version [fsm.Calls].
+//   - Version 10 added the records of log version [fsm.Declarations].
 func versionOf(img *fsm.Image) uint32 {
 	switch h := img.Header(); {
+	case h.Rules >= fsm.Declarations:
+		return 10
 	case h.Rules >= fsm.Calls:
 		return 9
 	case h.Rules >= fsm.SparedMessages:

@@ -413,6 +413,8 @@ func recode(records []byte) (again []byte, ok bool) {
 			again = appendConnector(again, d.document())
 		case recordKeyStores:
 			again = appendKeyStores(again, d.document())
+		case recordDeclarations:
+			again = appendDeclarations(again, d.document())
 		case recordAPIKey:
 			again = appendAPIKey(again, d.document())
 		case recordMark:

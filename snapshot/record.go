@@ -33,6 +33,8 @@ const (
 	recordShared = 13 // the payload of a publish to several queues; from format version 6 on
 
 	recordCall = 14 // from format version 9 on
+
+	recordDeclarations = 15 // what the nodes have declared from their queue files; from format version 10 on
 )
 
 // These constants map snapshot format versions to log versions. For example, settingsV4 says that format
@@ -295,6 +297,10 @@ func appendConnector(dst []byte, d fsm.DocumentRecord) []byte {
 
 func appendAPIKey(dst []byte, d fsm.DocumentRecord) []byte {
 	return appendDocument(append(dst, recordAPIKey), d)
+}
+
+func appendDeclarations(dst []byte, d fsm.DocumentRecord) []byte {
+	return appendDocument(append(dst, recordDeclarations), d)
 }
 
 func appendKeyStores(dst []byte, d fsm.DocumentRecord) []byte {

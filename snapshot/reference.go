@@ -275,7 +275,7 @@ func (d *decoder) skip(kind byte) {
 		d.receipt()
 	case recordCall:
 		d.call()
-	case recordConnector, recordAPIKey, recordKeyStores:
+	case recordConnector, recordAPIKey, recordKeyStores, recordDeclarations:
 		d.document()
 	default:
 		d.Fail()

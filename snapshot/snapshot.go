@@ -151,6 +151,11 @@ func writeDocuments(out *blockWriter, img *fsm.Image, version uint32, n *counts)
 		out.buf = appendKeyStores(out.buf, d)
 		n.documents++
 	}
+	for d := range img.Declarations() {
+		out.room(len(d.Document))
+		out.buf = appendDeclarations(out.buf, d)
+		n.documents++
+	}
 }
 
 // Read reads r to its end, and builds a new state machine from what [Write] wrote. The error is
@@ -277,6 +282,8 @@ type restore struct {
 // firstFormatWith returns the format version that introduced a kind of record.
 func firstFormatWith(kind byte) int {
 	switch {
+	case kind == recordDeclarations:
+		return 10
 	case kind == recordCall:
 		return 9
 	case kind == recordShared:
@@ -345,6 +352,8 @@ func follows(kind, last byte) bool {
 	case recordAPIKey:
 		return last >= recordSpool && last < recordReceipt
 	case recordKeyStores:
+		return last >= recordSpool && last != recordReceipt && last != recordDeclarations
+	case recordDeclarations:
 		return last >= recordSpool && last != recordReceipt
 	case recordReceipt, recordCall:
 		return last >= recordSpool
@@ -391,6 +400,9 @@ func (r *restore) record(kind byte, d *decoder) error {
 	case recordKeyStores:
 		r.n.documents++
 		return add(r.to, (*fsm.Builder).AddKeyStores, d, (*decoder).document)
+	case recordDeclarations:
+		r.n.documents++
+		return add(r.to, (*fsm.Builder).AddDeclarations, d, (*decoder).document)
 	case recordReceipt:
 		r.n.receipts++
 		return add(r.to, (*fsm.Builder).AddReceipt, d, (*decoder).receipt)

@@ -243,6 +243,8 @@ func TestGolden(t *testing.T) {
 		"v7.snapshot": func(t testing.TB) *fsm.Machine { return withTrails(t, scheduledMachine(t, fsm.SpareSlots)) },
 		"v8.snapshot": probationMachine,
 		"v9.snapshot": func(t testing.TB) *fsm.Machine { return withReasonJob(t, callMachine(t)) },
+
+		"v10.snapshot": func(t testing.TB) *fsm.Machine { return withDeclarations(t, callMachine(t)) },
 	} {
 		t.Run(file, func(t *testing.T) { checkGolden(t, filepath.Join("testdata", file), make(t)) })
 	}
@@ -305,6 +307,17 @@ func TestAPIKeysAreSaved(t *testing.T) {
 	if got.Hash() != f.m.Hash() || len(result.Documents) != 2 || result.Documents[0].Document != `{"name":"a"}` {
 		t.Errorf("hash %x, want %x; %+v", got.Hash(), f.m.Hash(), result.Documents)
 	}
+}
+
+// withDeclarations adopts their version, and adds two documents of declarations and one of the kind before them.
+func withDeclarations(t testing.TB, m *fsm.Machine) *fsm.Machine {
+	f := &feeder{t: t, m: m, index: m.AppliedIndex(), nowMs: m.NowMs()}
+	f.apply(fsm.AdoptRules(fsm.Declarations, false))
+	f.apply(fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.KeyStoresDocument, Name: "in", Payload: "{}"})
+	for _, name := range []string{"ff", "0a"} {
+		f.apply(fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.DeclarationsDocument, Name: name, Payload: "{}"})
+	}
+	return f.m
 }
 
 func TestKeyStoresAreSaved(t *testing.T) {

@@ -174,7 +174,8 @@ func (m *Model) wellFormedUnspooled(c *fsm.Command) bool {
 		return false
 	}
 	kind := c.Kind == fsm.ChannelDocument || c.Kind == fsm.ConnectorDocument || c.Kind == fsm.APIKeyDocument ||
-		c.Kind == fsm.KeyStoresDocument && m.rules >= 28 || c.Kind == fsm.ScheduleDocument && m.rules >= 29
+		c.Kind == fsm.KeyStoresDocument && m.rules >= 28 || c.Kind == fsm.ScheduleDocument && m.rules >= 29 ||
+		c.Kind == fsm.DeclarationsDocument && m.rules >= 35
 	switch c.Op {
 	case fsm.OpPutDocument:
 		if c.Kind == fsm.ChannelDocument || c.Kind == fsm.ScheduleDocument {

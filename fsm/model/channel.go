@@ -116,7 +116,7 @@ func (m *Model) put(c *fsm.Command) fsm.Result {
 	if d == nil && c.Version != 0 {
 		return refuse(fsm.CodeVersionConflict)
 	}
-	if d != nil && (c.Version != 0 || c.Kind == fsm.ScheduleDocument) && c.Version != d.version {
+	if d != nil && (c.Version != 0 || c.Kind == fsm.ScheduleDocument || c.Kind == fsm.DeclarationsDocument) && c.Version != d.version {
 		return fsm.Result{Code: fsm.CodeVersionConflict, Version: d.version}
 	}
 	if d == nil {

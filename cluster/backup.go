@@ -136,7 +136,7 @@ type backup struct {
 // WriteTo implements [io.WriterTo].
 func (b backup) WriteTo(w io.Writer) (int64, error) {
 	counted := &countingWriter{w: w}
-	err := snapshot.WriteSalvaging(counted, b.image, b.salvage)
+	err := snapshot.WriteBackup(counted, b.image, b.salvage)
 	return counted.n, err
 }
 

@@ -69,6 +69,7 @@ const (
 	magic         = "SPOOLSNP"
 	preambleBytes = len(magic) + 4 + 4 // magic, version, checksum
 	frameBytes    = 1 + 4 + 4          // kind, length, checksum
+	readBytes     = 64 << 10           // the size of a reader's buffer
 
 	maxRecordBytes  = 2048 // the longest record, not counting a message's payload
 	maxPayloadBytes = fsm.MaxPayloadBytes + maxRecordBytes
@@ -76,9 +77,10 @@ const (
 
 // These are the kinds of blocks. The numbers are part of the format.
 const (
-	blockHeader  = 1
-	blockRecords = 2
-	blockEnd     = 3
+	blockHeader   = 1
+	blockRecords  = 2
+	blockEnd      = 3
+	blockManifest = 4
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -177,19 +179,31 @@ func (b *blockReader) fill(n int) error {
 	return nil
 }
 
-func (b *blockReader) preamble() error {
+// formOf returns the format version in a preamble, with the flag [referring].
+func formOf(preamble []byte) uint32 { return binary.LittleEndian.Uint32(preamble[len(magic):]) }
+
+// form reads the preamble of any format version, and returns its [formOf].
+func (b *blockReader) form() (uint32, error) {
 	if err := b.fill(preambleBytes); err != nil {
-		return err
+		return 0, err
 	}
 	if string(b.buf[:len(magic)]) != magic {
-		return b.damaged("it does not start with a snapshot header")
+		return 0, b.damaged("it does not start with a snapshot header")
 	}
 	covered := b.buf[:preambleBytes-4]
 	b.sum = crc32.Checksum(covered, castagnoli)
 	if binary.LittleEndian.Uint32(b.buf[len(covered):]) != b.sum {
-		return b.damaged("the checksum of its header does not match")
+		return 0, b.damaged("the checksum of its header does not match")
 	}
-	version := binary.LittleEndian.Uint32(b.buf[len(magic):])
+	return formOf(b.buf), nil
+}
+
+// preamble reads the preamble, and rejects a snapshot whose records this reader cannot use.
+func (b *blockReader) preamble() error {
+	version, err := b.form()
+	if err != nil {
+		return err
+	}
 	if b.version = version &^ referring; b.version < 1 || b.version > Version {
 		return &VersionError{Version: version}
 	}

@@ -29,9 +29,9 @@ func summarize(version uint32, h fsm.HeaderRecord, n counts) Summary {
 // places is nil, Scan rejects a snapshot that refers to such files.
 func Scan(r io.Reader, places Places) (s Summary, leftOut Losses, err error) {
 	var (
-		files     numbered
-		queue     fsm.QueueRecord
-		publishes Losses
+		files numbered
+		queue fsm.QueueRecord
+		lost  lossFinder
 	)
 	s, err = check(r, places, func(in *blockReader, records []byte) error {
 		files.places = in.places
@@ -41,23 +41,19 @@ func Scan(r io.Reader, places Places) (s Summary, leftOut Losses, err error) {
 			case recordQueue:
 				queue = d.queue()
 			case recordShared:
-				if topic, m := d.shared(); isLeftOut(&m) {
-					publishes.Add("", "", fsm.MessageID{Queue: topic, Message: m.Number}, "")
-				}
+				topic, m := d.shared()
+				lost.shared(topic, &m)
 			case recordMessage:
-				if m := d.message(); isLeftOut(&m) || publishes.sharedBy(&m) != nil {
-					leftOut.Add(queue.Spool, queue.Name, fsm.MessageID{Queue: queue.Number, Message: m.Number}, "")
-				}
+				m := d.message()
+				lost.message(&queue, &m)
 			default:
 				d.skip(kind)
 			}
 		}
 		return d.failure()
 	})
-	return s, leftOut, err
+	return s, lost.messages, err
 }
-
-func isLeftOut(m *fsm.MessageRecord) bool { return m.Placed != nil && m.Placed.In == fsm.Nowhere }
 
 func check(r io.Reader, places Places, records func(*blockReader, []byte) error) (s Summary, err error) {
 	in, h, err := begin(r, places)
@@ -74,6 +70,8 @@ func check(r io.Reader, places Places, records func(*blockReader, []byte) error)
 			if err := records(in, payload); err != nil {
 				return s, in.damaged("%v", err)
 			}
+			continue
+		case in.isManifest(kind):
 			continue
 		case kind != blockEnd:
 			return s, in.damaged("a block of kind %d, which does not belong here", kind)

@@ -7,6 +7,7 @@
 //   - Writing and reading hold one block at a time, never the whole state. A block is larger
 //     than [BlockBytes] only if it is a single message with a large payload.
 //   - A snapshot that was truncated, extended or altered anywhere is rejected.
+//   - [CheckBackup] accepts the backups of every later format, whose blocks and manifest stay the same.
 //   - Reading builds a new state machine and verifies its hash. The caller uses it only if
 //     there was no error.
 //   - Whatever length the input claims, the reader allocates at most twice what it has actually

@@ -43,6 +43,26 @@ func (all *Losses) Add(spool, queue string, id fsm.MessageID, file string) {
 	*all = append(*all, Loss{spool, queue, id, 1, file})
 }
 
+// lossFinder lists the messages without a payload while the records of a snapshot pass by.
+type lossFinder struct {
+	publishes Losses // the shared payloads that are left out
+	messages  Losses
+}
+
+func (f *lossFinder) shared(topic uint64, m *fsm.MessageRecord) {
+	if isLeftOut(m) {
+		f.publishes.Add("", "", fsm.MessageID{Queue: topic, Message: m.Number}, "")
+	}
+}
+
+func (f *lossFinder) message(q *fsm.QueueRecord, m *fsm.MessageRecord) {
+	if isLeftOut(m) || f.publishes.sharedBy(m) != nil {
+		f.messages.Add(q.Spool, q.Name, fsm.MessageID{Queue: q.Number, Message: m.Number}, "")
+	}
+}
+
+func isLeftOut(m *fsm.MessageRecord) bool { return m.Placed != nil && m.Placed.In == fsm.Nowhere }
+
 // sharedBy returns the range that has the publish whose payload m shares, or nil.
 func (all Losses) sharedBy(m *fsm.MessageRecord) *Loss {
 	if !m.Shares {

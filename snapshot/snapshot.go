@@ -20,13 +20,14 @@ func Write(w io.Writer, img *fsm.Image) error {
 // of the payload, or [ErrLeaveOut]. Any other error aborts the snapshot.
 type Salvage func(s fsm.Stored, unread error) (string, error)
 
-// ErrLeaveOut can be returned by a [Salvage] callback to make [WriteSalvaging] write the message without
+// ErrLeaveOut can be returned by a [Salvage] callback to make [WriteBackup] write the message without
 // its payload. That needs snapshot format 4 or later. If the snapshot is written in an earlier format,
 // ErrLeaveOut aborts it like any other error.
 var ErrLeaveOut = errors.New("there is no good copy of the payload")
 
-// WriteSalvaging is like [Write], but calls salvage for each payload that cannot be read from its file.
-func WriteSalvaging(w io.Writer, img *fsm.Image, salvage Salvage) error {
+// WriteBackup is like [Write], but calls salvage for each payload that cannot be read from its file, and adds
+// the manifest that [CheckBackup] reads.
+func WriteBackup(w io.Writer, img *fsm.Image, salvage Salvage) error {
 	return write(w, img, nil, salvage)
 }
 
@@ -58,6 +59,7 @@ func write(w io.Writer, img *fsm.Image, files *numbered, salvage Salvage) error 
 		if !texts.prepare(out, topic, &m, version) {
 			break
 		}
+		texts.lost.shared(topic, &m)
 		out.buf = appendShared(out.buf, topic, &m, files, version)
 	}
 	for q := range img.Queues() {
@@ -82,6 +84,9 @@ func write(w io.Writer, img *fsm.Image, files *numbered, salvage Salvage) error 
 	}
 	out.flush(blockRecords)
 
+	if isBackup := salvage != nil; isBackup && version >= firstWithManifest {
+		writeManifest(out, header, n, texts.lost.messages)
+	}
 	out.buf = appendEnd(out.buf, n, version)
 	out.flush(blockEnd)
 	if out.err != nil {
@@ -99,6 +104,7 @@ func writeQueue(out *blockWriter, q fsm.SavedQueue, texts *textSource, version u
 		if !texts.prepare(out, record.Number, &m, version) {
 			return
 		}
+		texts.lost.message(&record, &m)
 		out.buf = appendMessage(out.buf, m, texts.files, version)
 		n.messages++
 	}
@@ -191,7 +197,7 @@ func load(r io.Reader, places Places, file fsm.Place, relieve func(*fsm.Machine)
 	for {
 		kind, payload, err := in.next()
 		switch {
-		case err != nil:
+		case err != nil, in.isManifest(kind):
 		case kind == blockEnd:
 			m, err := finish(in, to, payload)
 			return m, summarize(in.version, header, to.n), err
@@ -212,7 +218,7 @@ func load(r io.Reader, places Places, file fsm.Place, relieve func(*fsm.Machine)
 
 // begin reads the preamble and the header.
 func begin(r io.Reader, places Places) (*blockReader, fsm.HeaderRecord, error) {
-	in := &blockReader{r: bufio.NewReaderSize(r, 64<<10), places: places}
+	in := &blockReader{r: bufio.NewReaderSize(r, readBytes), places: places}
 	if err := in.preamble(); err != nil {
 		return nil, fsm.HeaderRecord{}, err
 	}

@@ -76,6 +76,7 @@ type textSource struct {
 	files   *numbered // nil if the snapshot must contain the texts that are in files
 	salvage Salvage
 	from    fsm.PlaceReader
+	lost    lossFinder
 }
 
 // prepare reads m's text from its file if the snapshot must contain it, and makes room for m in out. It
@@ -90,6 +91,9 @@ func (s *textSource) prepare(out *blockWriter, holder uint64, m *fsm.MessageReco
 			m.Payload, m.Placed = text, nil
 		} else if !errors.Is(err, ErrLeaveOut) || version < 4 {
 			out.err = err
+		} else {
+			m.Placed = new(*m.Placed) // The original belongs to the state.
+			m.Placed.In = fsm.Nowhere
 		}
 	}
 	out.room(len(m.Payload))

@@ -86,7 +86,7 @@ func TestALostSharedPayloadNamesAllItsMessages(t *testing.T) {
 		m.Move(run, strings.NewReader(strings.Replace(strings.Join(run.Texts, ""), "shared", "shaved", 1)), 0)
 	}
 	var backup bytes.Buffer
-	if err := snapshot.WriteSalvaging(&backup, m.Image(), func(fsm.Stored, error) (string, error) { return "", snapshot.ErrLeaveOut }); err != nil {
+	if err := snapshot.WriteBackup(&backup, m.Image(), func(fsm.Stored, error) (string, error) { return "", snapshot.ErrLeaveOut }); err != nil {
 		t.Fatal(err)
 	}
 	const want = "[message 2-2 of queue a in spool default message 3-2 of queue b in spool default]"

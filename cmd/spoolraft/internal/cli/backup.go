@@ -239,7 +239,7 @@ func download(ctx context.Context, api *client.Client, timeout time.Duration, ro
 			err = exit.Failure{Err: fmt.Errorf("no backup was made: %w", errors.Join(err, durable.Remove(file, name)))}
 		}
 	}()
-	if s, lost, err = snapshot.Scan(io.TeeReader(&patient{body, timeout, stop}, &meter{w: &roomWriter{w: file, room: room}, progress: progress, reported: time.Now()}), nil); err != nil {
+	if s, lost, err = snapshot.CheckBackup(io.TeeReader(&patient{body, timeout, stop}, &meter{w: &roomWriter{w: file, room: room}, progress: progress, reported: time.Now()})); err != nil {
 		return s, lost, err
 	}
 	if err = file.Sync(); err != nil {

@@ -49,7 +49,7 @@ func checkNewestBackup(dir string) error {
 		return err
 	}
 	defer file.Close()
-	_, lost, err := snapshot.Scan(file, nil)
+	_, lost, err := snapshot.CheckBackup(file)
 	if err != nil {
 		return fmt.Errorf("%s: %w", file.Name(), err)
 	}

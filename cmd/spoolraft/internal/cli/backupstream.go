@@ -72,7 +72,7 @@ func (r *remote) stream(c *cobra.Command, api *client.Client, w io.Writer) error
 	}
 	defer body.Close()
 	out := &meter{w: w, progress: c.ErrOrStderr(), reported: time.Now()}
-	s, lost, err := snapshot.Scan(io.TeeReader(&patient{body, time.Duration(r.timeout), stop}, out), nil)
+	s, lost, err := snapshot.CheckBackup(io.TeeReader(&patient{body, time.Duration(r.timeout), stop}, out))
 	if err != nil {
 		return incompleteStream(err)
 	}

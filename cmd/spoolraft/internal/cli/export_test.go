@@ -51,7 +51,7 @@ func saveAs(t *testing.T, path, content string) string {
 func backupOfState(t *testing.T, m *fsm.Machine) (path, content string) {
 	t.Helper()
 	var b bytes.Buffer
-	if err := snapshot.WriteSalvaging(&b, m.Image(), func(fsm.Stored, error) (string, error) { return "", snapshot.ErrLeaveOut }); err != nil {
+	if err := snapshot.WriteBackup(&b, m.Image(), func(fsm.Stored, error) (string, error) { return "", snapshot.ErrLeaveOut }); err != nil {
 		t.Fatal(err)
 	}
 	return saveAs(t, filepath.Join(t.TempDir(), "backup"), b.String()), b.String()

@@ -96,7 +96,7 @@ func TestABackupThatLacksAPayload(t *testing.T) {
 		break
 	}
 	var backup bytes.Buffer
-	if err := snapshot.WriteSalvaging(&backup, m.Image(), func(fsm.Stored, error) (string, error) { return "", snapshot.ErrLeaveOut }); err != nil {
+	if err := snapshot.WriteBackup(&backup, m.Image(), func(fsm.Stored, error) (string, error) { return "", snapshot.ErrLeaveOut }); err != nil {
 		t.Fatal(err)
 	}
 	const named = "messages 1-1 to 1-2 of queue q in spool default"

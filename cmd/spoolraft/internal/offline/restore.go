@@ -27,7 +27,8 @@ func BackupVerifyCommand() *cobra.Command {
 		Long: `Check that a backup can be restored, and print a summary of its contents. This needs no
 server and no disk space, and no more memory than a node that holds the same data. Messages
 whose payloads were damaged when the backup was made are listed on standard error.
-With -, the backup is read from standard input.
+With -, the backup is read from standard input. Like restore, this needs a release that
+knows the backup's format, such as the one that the cluster runs.
 
 Exit codes: 0 if the backup can be restored; 1 if it is damaged or from a newer version.`,
 		Example: `  spoolraft backup verify cluster.backup

@@ -52,6 +52,7 @@ const (
 	JobRunning           Kind = "job_running"
 	JobLimit             Kind = "job_limit"
 	JobNotFound          Kind = "job_not_found"
+	NoLeader             Kind = "no_leader"
 	NodeFull             Kind = "node_full"
 	NotDelayed           Kind = "not_delayed"
 	NotFailed            Kind = "not_failed"

@@ -333,13 +333,20 @@ func upgradePending(message string) *problem {
 	return &problem{status: 503, kind: "upgrade_pending", outcome: outcomeUnavailable, retryAfterSeconds: upgradeSeconds, message: message}
 }
 
-const outcomeUnavailable = "unavailable"
+const (
+	outcomeUnavailable = "unavailable"
+	kindNoLeader       = "no_leader"
+)
 
 // unavailable is the response to a request that was not applied. It names the error's cause.
 func unavailable(err error) *problem {
 	cause := fsm.CauseOf(err)
-	return &problem{status: 503, outcome: outcomeUnavailable, retryAfterSeconds: 1, cause: fsm.NotAppliedError(cause),
+	p := &problem{status: 503, outcome: outcomeUnavailable, retryAfterSeconds: 1, cause: fsm.NotAppliedError(cause),
 		message: "The cluster is unavailable because " + cause + ". The request was not applied and never will be. Retry after the time in Retry-After."}
+	if errors.Is(err, fsm.ErrNoLeader) {
+		p.kind = kindNoLeader
+	}
+	return p
 }
 
 // unreadable is the response to a read that failed. Like [unavailable], it names the error's cause.

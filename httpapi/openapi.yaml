@@ -66,7 +66,8 @@ x-errors:
     - { status: 413, kind: payload_too_large, details: [limit], description: "The body, a message or the copies of a publish exceed their [limit](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/limits.md). For copies, `limit` is `copies`." }
     - { status: 431, description: "The headers exceed 64 KiB. This response is not JSON." }
     - { status: 500, kind: operation_unconfirmed, description: "The outcome is unknown, for example because the leader changed. Retry if that is [safe](https://github.com/spoolraft/spoolraft/blob/main/docs/concepts/guarantees.md#requests-that-are-safe-to-retry), or else check the state first." }
-    - { status: 503, description: "There is no leader, or the node is overloaded or shutting down. Retry at any node." }
+    - { status: 503, description: "The node is overloaded or shutting down, or has another cause that the message names. Retry at any node." }
+    - { status: 503, kind: no_leader, description: "The node has found no leader that serves. Retry at any node." }
     - { status: 503, kind: upgrade_pending, description: "The feature is unavailable until the [upgrade](https://github.com/spoolraft/spoolraft/blob/main/docs/operations/upgrades.md) is finished." }
     - { status: 507, kind: node_full, details: [node, limit, keysOf], description: "A node is [out of `memory` or `disk`](https://github.com/spoolraft/spoolraft/blob/main/docs/operations/capacity.md#when-a-node-is-full). With `keysOf`, only that queue or topic has too many deduplication keys." }
   Messages:
@@ -4801,7 +4802,7 @@ components:
           schema: { $ref: "#/components/schemas/ApiError" }
           example: {"kind": "timeout", "message": "The steps took too long, and may have been carried out in part. Send the delivery again with the same key."}
     DeliveryUnavailable:
-      description: Nothing was processed. The kind is `dedup_unavailable`, `overloaded`, `channel_quarantined`, `upgrade_pending` or absent.
+      description: Nothing was processed. The kind is `dedup_unavailable`, `overloaded`, `channel_quarantined`, `no_leader`, `upgrade_pending` or absent.
       headers:
         X-Request-Id: { $ref: "#/components/headers/RequestId" }
         Spooler-Leader: { $ref: "#/components/headers/Leader" }
@@ -4940,7 +4941,7 @@ components:
     Unavailable:
       description: |
         The cluster cannot process the request now, and did not apply it. The kind is `upgrade_pending` if some nodes do not support
-        the request yet, and absent otherwise.
+        the request yet, `no_leader` if no leader serves, and absent otherwise.
       headers:
         X-Request-Id: { $ref: "#/components/headers/RequestId" }
         Spooler-Leader: { $ref: "#/components/headers/Leader" }
@@ -4948,7 +4949,7 @@ components:
       content:
         application/json:
           schema: { $ref: "#/components/schemas/ApiError" }
-          example: {"message": "The cluster is unavailable because no leader is known to this node. The request was not applied and never will be. Retry after the time in Retry-After."}
+          example: {"kind": "no_leader", "message": "The cluster is unavailable because no leader is known to this node. The request was not applied and never will be. Retry after the time in Retry-After."}
     NodeFull:
       description: A node is out of memory or disk space, so the cluster cannot store more (`node_full`).
       headers:

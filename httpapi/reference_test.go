@@ -25,7 +25,7 @@ func readFile(t *testing.T, path string) string {
 // because the channel package chooses their statuses.
 func kindsInCode(t *testing.T) map[string]int {
 	t.Helper()
-	kinds := map[string]int{}
+	kinds := map[string]int{kindNoLeader: 503}
 	for _, m := range regexp.MustCompile(`Kind\w+ += "(\w+)"`).FindAllStringSubmatch(readFile(t, "../channel/refusal.go"), -1) {
 		kinds[m[1]] = 0
 	}

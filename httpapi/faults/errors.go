@@ -35,7 +35,7 @@ var apiErrors = map[string]apiError{
 		Message: "A rate limit was reached, so nothing was changed. Retry after the time in Retry-After."},
 	fault500: {status: http.StatusInternalServerError, Kind: "operation_unconfirmed",
 		Message: "The outcome of this request is unknown: it may have been applied, or may still be. It is safe to retry with the same Spoolraft-Call, the same deduplication key, the same receive key or repeatable=true. Check the current state before you retry any other request."},
-	fault503: {status: http.StatusServiceUnavailable, retryAfterSeconds: 1,
+	fault503: {status: http.StatusServiceUnavailable, Kind: "no_leader", retryAfterSeconds: 1,
 		Message: "The cluster is unavailable because " + noLeader + ". The request was not applied and never will be. Retry after the time in Retry-After."},
 	fault507: {status: http.StatusInsufficientStorage, Kind: "spool_full", Details: map[string]any{"limit": "messages", "max": pretendedQuota},
 		Message: "The spool has reached its quota of " + strconv.Itoa(pretendedQuota) + " messages, so the message was not stored. Consume messages, wait for some to expire or raise the quota, and then retry."},

@@ -242,7 +242,7 @@ func TestOutagesAreNamed(t *testing.T) {
 		b.open("#/queues/orders", "Waiting consumers")
 		b.see("The cluster has no quorum")
 		b.await("no advice about consumers", `!/start a consumer|add consumers/i.test(document.body.innerText)`)
-		b.open("#/schedules", "Nothing was changed, because")
+		b.open("#/schedules", "Nothing was changed")
 		b.shows("main", "The cluster has no quorum")
 	})
 }

@@ -68,9 +68,8 @@ async function problemOf(answer) {
   const asksForOtherLogin = answer.status === 401 && answer.headers.get('WWW-Authenticate') !== 'Bearer';
   const isGatewayError = answer.status === 502 || answer.status === 504;
   if (typeof body?.message !== 'string' || asksForOtherLogin || isGatewayError) return proxyProblem(answer);
-  const cause = answer.status === 503 && /because (.*(?:no leader|quorum|cannot be reached)[^.]*)\./.exec(body.message)?.[1];
-  const message = cause ? `${noQuorum} Nothing was changed, because ${cause}.` : body.message.replace('Retry after the time in Retry-After.', 'Try again in a moment.');
-  return new Problem(answer.status, { ...body, message });
+  const text = body.message.replace('Retry after the time in Retry-After.', 'Try again in a moment.');
+  return new Problem(answer.status, { ...body, message: body.kind === 'no_leader' ? `${noQuorum} ${text}` : text });
 }
 
 const patience = 15_000; // ms, more than a node takes for an answer at worst
@@ -108,7 +107,7 @@ let lacksQuorum = false; // as the latest attempt to ask the cluster found
 export const outage = () => behind && lacksQuorum ? `${noQuorum} No message can be sent or received here.` : '';
 
 function isOutage(error) {
-  lacksQuorum = error.message.startsWith(noQuorum);
+  lacksQuorum = error.kind === 'no_leader';
   return error.status === 503;
 }
 

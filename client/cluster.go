@@ -3,8 +3,10 @@ package client
 import (
 	"context"
 	"io"
+	"math"
 	"net/http"
 	"net/url"
+	"strconv"
 	"time"
 )
 
@@ -111,8 +113,16 @@ func (c *Client) Backup(ctx context.Context) (io.ReadCloser, error) {
 
 // ConfirmBackup tells the cluster that a backup is safely stored. The status and a metric show the time of
 // the confirmation, so that an operator notices when backups stop.
-func (c *Client) ConfirmBackup(ctx context.Context) error {
-	_, err := c.do(ctx, call{effect: once, method: http.MethodPost, path: clusterPath + "/backup/confirm", read: noBody(http.StatusNoContent)})
+func (c *Client) ConfirmBackup(ctx context.Context) error { return c.ConfirmBackupEvery(ctx, 0) }
+
+// ConfirmBackupEvery is like [Client.ConfirmBackup], for a job that runs at the given interval. The status then warns
+// once the job has missed two intervals, instead of after a day.
+func (c *Client) ConfirmBackupEvery(ctx context.Context, interval time.Duration) error {
+	header := http.Header{}
+	if interval > 0 {
+		header.Set("Spoolraft-Backup-Interval", strconv.FormatFloat(math.Ceil(interval.Seconds()), 'f', 0, 64))
+	}
+	_, err := c.do(ctx, call{effect: once, method: http.MethodPost, path: clusterPath + "/backup/confirm", header: header, read: noBody(http.StatusNoContent)})
 	return err
 }
 

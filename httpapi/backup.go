@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -49,14 +50,21 @@ func backup(c *request) *problem {
 	return nil
 }
 
+// headerBackupInterval gives the seconds between a job's backups. A node of 0.11.0 ignores it, but would refuse a query parameter.
+const headerBackupInterval = "Spoolraft-Backup-Interval"
+
 // confirmBackup records that a backup was stored safely. Only the program that takes the backup can
 // know that, because its upload can fail after the node has sent the last byte.
 func confirmBackup(c *request) *problem {
 	if p := c.confirmKey(); p != nil {
 		return p
 	}
+	seconds, err := strconv.ParseUint(cmp.Or(c.r.Header.Get(headerBackupInterval), "0"), 10, 32)
+	if err != nil {
+		return badRequest("The header %s must be a whole number of seconds", headerBackupInterval)
+	}
 	c.s.metrics.backupTime.SetToCurrentTime()
-	c.s.cluster.ConfirmBackup()
+	c.s.cluster.ConfirmBackup(time.Duration(seconds) * time.Second)
 	c.respond(http.StatusNoContent)
 	return nil
 }

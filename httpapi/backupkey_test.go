@@ -37,6 +37,8 @@ func TestABackupKeyCanOnlyBackUp(t *testing.T) {
 		t.Error("a backup counts as stored before the job has confirmed it")
 	}
 	wantStatus(t, do(s, "POST", "/v1/cluster/backup/confirm", "", "Authorization", "Bearer backup-key"), 204)
+	wantStatus(t, do(s, "POST", "/v1/cluster/backup/confirm", "", "Authorization", "Bearer backup-key", headerBackupInterval, "60"), 204)
+	wantStatus(t, do(s, "POST", "/v1/cluster/backup/confirm", "", "Authorization", "Bearer backup-key", headerBackupInterval, "6h"), 400)
 	if !confirmed() {
 		t.Error("the confirmation was not recorded")
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/internal/warning"
@@ -26,8 +27,8 @@ type Cluster interface {
 	// Backup returns the state of the whole cluster, including every change that was acknowledged earlier. The
 	// cluster keeps serving requests while the caller writes the backup.
 	Backup(ctx context.Context) (io.WriterTo, error)
-	// ConfirmBackup records that a backup was stored just now.
-	ConfirmBackup()
+	// ConfirmBackup records that a backup was stored just now, by a job with this interval, or 0 if that is unknown.
+	ConfirmBackup(interval time.Duration)
 	// DiskReserve returns the disk space that must stay free for this node to accept sends.
 	DiskReserve() uint64
 	// FinishUpgrade makes a held upgrade permanent, and returns the log version that the cluster has adopted.

@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
 )
@@ -164,7 +165,7 @@ func TestReadyNamesMissingNodes(t *testing.T) {
 	}
 }
 
-func (f *fakeCluster) ConfirmBackup() {}
+func (f *fakeCluster) ConfirmBackup(time.Duration) {}
 
 func (f *fakeCluster) DiskReserve() uint64 { return 1 << 30 }
 

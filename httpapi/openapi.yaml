@@ -2506,7 +2506,7 @@ paths:
       operationId: confirmBackup
       tags: [cluster]
       summary: Report that a backup is stored.
-      description: "Requires the scope `backup` or `admin`. The request has no body. An alert fires when these reports stop."
+      description: "Requires the scope `backup` or `admin`. The request has no body. With the header `Spoolraft-Backup-Interval`, in seconds, the status warns after two intervals without a report, and otherwise after a day."
       responses:
         "204":
           description: The time was recorded.

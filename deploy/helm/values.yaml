@@ -146,6 +146,9 @@ backup:
   # RCLONE_CONFIG_* variables.
   to: ""
   schedule: "0 */6 * * *"
+  # The longest time between two runs of your own schedule, such as 1h. The status warns after
+  # twice that time, or else after a day. The default schedule needs no value.
+  every: ""
   image: rclone/rclone:1.73.3
   serviceAccountName: default
   # The job keeps the backup on its machine's disk until it is uploaded.

@@ -613,16 +613,21 @@ groups:
           description: "Kafka deletes unread records when their retention ends."
 
       - alert: SpoolraftBackupOld
-        # A node forgets the time when it restarts, so the rule looks at earlier samples too.
-        # A cluster without any confirmed backup counts once it has been scraped for a day.
+        # Without a known interval, the limit is a day, plus two hours that allow for daily backups.
+        # A node forgets the time of a confirmation when it restarts, so the rule looks at earlier samples too.
+        # A cluster without any confirmed backup counts once it has been scraped for that long.
         expr: |
-          time() - max by (job) (max_over_time(spoolraft_backup_confirmed_timestamp_seconds[1d])) > 24 * 3600
-          and on (job) (spoolraft_backup_confirmed_timestamp_seconds > 0 or spoolraft_backup_confirmed_timestamp_seconds offset 1d)
-        for: 2h # allows for daily backups
+          time() - max by (job) (spoolraft_backup_due_timestamp_seconds > 0) > 0
+          or (
+            time() - max by (job) (max_over_time(spoolraft_backup_confirmed_timestamp_seconds[26h])) > 26 * 3600
+            and on (job) (spoolraft_backup_confirmed_timestamp_seconds > 0 or spoolraft_backup_confirmed_timestamp_seconds offset 26h)
+            unless on (job) spoolraft_backup_due_timestamp_seconds > 0
+          )
+        for: 5m
         labels: {severity: warning}
         annotations:
           runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/backup-and-restore.md#schedule-backups
-          summary: "No backup of {{ $labels.job }} has been confirmed for more than a day"
+          summary: "No backup of {{ $labels.job }} has been confirmed for two intervals of its job, or for a day if the interval is unknown"
           description: "Read the log of the backup job, whose last step must be `spoolraft backup confirm`."
 
       - alert: SpoolraftCertificateExpires

@@ -16,6 +16,22 @@ tests:
       - expr: count by (job) (ALERTS{alertstate="firing"})
         eval_time: 26h10m
         exp_samples: [{labels: '{job="never"}', value: 1}, {labels: '{job="stopped"}', value: 1}]
+  - name: a job with a known interval alerts once it has missed two, and no sooner
+    interval: 5m
+    input_series:
+      - {series: 'spoolraft_backup_confirmed_timestamp_seconds{job="hourly", instance="a"}', values: 1x320}
+      - {series: 'spoolraft_backup_due_timestamp_seconds{job="hourly", instance="a"}', values: 7201x320}
+      - {series: 'spoolraft_backup_confirmed_timestamp_seconds{job="weekly", instance="a"}', values: 1x320}
+      - {series: 'spoolraft_backup_due_timestamp_seconds{job="weekly", instance="a"}', values: 1209601x320}
+      - {series: 'spoolraft_backup_due_timestamp_seconds{job="weekly", instance="new"}', values: 0x320}
+      - {series: 'spoolraft_backup_confirmed_timestamp_seconds{job="unknown", instance="a"}', values: 1x320}
+      - {series: 'spoolraft_backup_due_timestamp_seconds{job="unknown", instance="a"}', values: 0x320}
+    promql_expr_test:
+      - {expr: 'count by (job) (ALERTS{alertstate="firing"})', eval_time: 2h}
+      - {expr: 'count by (job) (ALERTS{alertstate="firing"})', eval_time: 2h10m, exp_samples: [{labels: '{job="hourly"}', value: 1}]}
+      - expr: count by (job) (ALERTS{alertstate="firing"})
+        eval_time: 26h10m
+        exp_samples: [{labels: '{job="hourly"}', value: 1}, {labels: '{job="unknown"}', value: 1}]
   - name: a channel that rejects everything alerts, but noise beside good deliveries does not
     interval: 5m
     input_series:

@@ -38,6 +38,7 @@ const (
 	CertificateExpires    = "certificate_expires"
 	CertificateIncomplete = "certificate_incomplete"
 	KafkaGroupShared      = "kafka_group_shared"
+	BackupLate            = "backup_late"
 )
 
 // These are the kinds of a queue's warnings, which all concern coalescing.

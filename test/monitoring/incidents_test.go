@@ -57,7 +57,7 @@ func TestEveryAlertFires(t *testing.T) {
 		t.Fatal(err)
 	}
 	// Shorten each alert's waiting period. TestAlerts tests the real periods.
-	rules = bytes.Replace(rules, []byte("> 24 * 3600"), []byte("> 1"), 1) // the age of a backup
+	rules = bytes.Replace(rules, []byte("> 26 * 3600"), []byte("> 1"), 1) // the age of a backup
 	rules = bytes.Replace(rules, []byte("unacked_seconds) > 1800"), []byte("unacked_seconds) > 0"), 1)
 	rules = bytes.ReplaceAll(rules, []byte("[10m:15s]"), []byte("[4s:100ms]"))
 	rules = bytes.Replace(rules, []byte("lag_records[5m] offset 10m"), []byte("lag_records[5m] offset 1s"), 1)

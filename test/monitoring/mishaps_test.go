@@ -37,7 +37,7 @@ func TestEveryMishapRaisesItsAlert(t *testing.T) {
 	must(t, err)
 	// Shorten the periods. TestAlerts tests the real ones.
 	shortened := strings.NewReplacer(
-		"waiting_seconds) > 3600", "waiting_seconds) > 1", "seconds offset 1d", "seconds offset 1s", "lag_records[5m] offset 10m", "lag_records[5m] offset 1s",
+		"waiting_seconds) > 3600", "waiting_seconds) > 1", "seconds offset 26h", "seconds offset 1s", "lag_records[5m] offset 10m", "lag_records[5m] offset 1s",
 	).Replace(regexp.MustCompile(`(?m)^( +for:) .*`).ReplaceAllString(string(rules), "$1 2s"))
 	impatient := filepath.Join(t.TempDir(), "alerts.yml")
 	must(t, os.WriteFile(impatient, []byte(shortened), 0o600))

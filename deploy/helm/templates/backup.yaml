@@ -5,6 +5,10 @@ env:
   - {name: SPOOLER_API, value: "{{ include "spoolraft.scheme" . }}://{{ .Values.clientTLSAddress | default (print $name ":" (include "spoolraft.port" .)) }}"}
   - name: SPOOLER_KEY
     valueFrom: {secretKeyRef: {name: {{ $name }}-backup, key: SPOOLER_KEY}}
+  {{- $hasDefaultSchedule := eq .Values.backup.schedule "0 */6 * * *" }}
+  {{- with .Values.backup.every | default (ternary "6h" "" $hasDefaultSchedule) }}
+  - {name: SPOOLER_BACKUP_EVERY, value: {{ quote . }}}
+  {{- end }}
   {{- if and .Values.clientTLS (not .Values.clientTLSPublicCA) }}
   - {name: SSL_CERT_FILE, value: /etc/spoolraft/ca.crt}
   {{- end }}

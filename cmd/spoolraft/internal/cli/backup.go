@@ -38,11 +38,11 @@ func backupCommand() *cobra.Command {
 		Short: "Back up a running cluster to a file or a stream",
 		Long: `Back up a running cluster to a file. The backup is a consistent snapshot that includes
 every change acknowledged before it started. It is written to a .part file and renamed
-once its checksums match.
+once its checksums match. This also works with the servers of later releases.
 
 Given a directory, the command names the file after the current time. --keep removes older
 backups, and --every repeats the backup until the command is stopped, even after a failure.
-A restart of the command adds no extra backup.
+A restart of the command adds no extra backup. cluster status warns if two backups are missed.
 
 A node may use the same disk, so a backup fails unless it can leave twice a node's disk reserve
 free. That is 2 GiB or more, but at most half the disk. With --keep, the command removes older
@@ -126,7 +126,8 @@ func (r *remote) backUpInto(c *cobra.Command, api *client.Client, dir string, f 
 			return nil
 		}
 		wait = every
-		name := time.Now().UTC().Format(backupName)
+		begun := time.Now()
+		name := begun.UTC().Format(backupName)
 		err := r.backUp(c, api, room, filepath.Join(dir, "spoolraft"+partSuffix), filepath.Join(dir, name))
 		if err != nil && !errors.As(err, new(exit.Unfinished)) && !errors.Is(err, errNoRoom) {
 			wait = min(wait, retryBackupAfter)
@@ -134,7 +135,8 @@ func (r *remote) backUpInto(c *cobra.Command, api *client.Client, dir string, f 
 			err = prune(dir, name, f.keep)
 		}
 		if err == nil && f.every != 0 {
-			err = exit.Partly(api.ConfirmBackup(ctx), "the backup was saved, but the cluster did not record it")
+			interval := every + time.Since(begun) // The next backup will take about as long as this one.
+			err = exit.Partly(api.ConfirmBackupEvery(ctx, interval), "the backup was saved, but the cluster did not record it")
 		}
 		switch {
 		case f.every == 0:

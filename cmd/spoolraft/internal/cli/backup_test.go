@@ -116,3 +116,21 @@ func TestConfirmChecksTheDirectory(t *testing.T) {
 		t.Errorf("with a backup: %+v after %d requests", got, len(requests))
 	}
 }
+
+func TestAJobNamesItsInterval(t *testing.T) {
+	for _, c := range []struct{ variable, command, want string }{
+		{"", "backup confirm", ""},
+		{"6h", "backup confirm", "21600"},
+		{"6h", "backup confirm --every 1m", "60"},
+	} {
+		t.Setenv("SPOOLER_BACKUP_EVERY", c.variable)
+		got, requests := run(t, "", strings.Fields(c.command), reply{status: 204})
+		if got.code != exit.Done || requests[0].header.Get("Spoolraft-Backup-Interval") != c.want {
+			t.Errorf("%+v: %+v after %+v", c, got, requests)
+		}
+	}
+	t.Setenv("SPOOLER_BACKUP_EVERY", "daily")
+	if got, requests := run(t, "", []string{"backup", "confirm"}, reply{status: 204}); got.code != exit.Usage || len(requests) > 0 {
+		t.Errorf("with a wrong interval: %+v", got)
+	}
+}

@@ -4,34 +4,46 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 	"github.com/spoolraft/spoolraft/snapshot"
 )
 
 func backupConfirmCommand() *cobra.Command {
-	var r remote
+	var (
+		r     remote
+		every term.Seconds
+	)
 	c := &cobra.Command{
 		Use:   "confirm [DIR]",
 		Short: "Tell the cluster that a backup is safely stored",
 		Long: `Tell the cluster that a backup is safely stored. Run this as the last step of a backup job,
-after the upload. cluster status and the alert SpoolraftBackupOld warn if no backup is
-confirmed for a day. backup --every confirms its own backups.
+after the upload. cluster status and the alert SpoolraftBackupOld warn once the job has
+missed two of the intervals that --every names, or else after a day. backup --every confirms
+its own backups.
 
 Given a directory, the command fails instead if the newest backup there is damaged or lacks payloads.`,
-		Example: `  spoolraft backup /mnt/backups --keep 28 && spoolraft backup confirm`,
+		Example: `  spoolraft backup /mnt/backups --keep 28 && spoolraft backup confirm --every 6h`,
 		Args:    cobra.MaximumNArgs(1),
 	}
+	c.Flags().Var(&every, "every", "interval at which the job runs (env SPOOLER_BACKUP_EVERY; 0: unknown)")
 	return r.spoolless(c, func(c *cobra.Command, api *client.Client, args []string) error {
+		if text := os.Getenv("SPOOLER_BACKUP_EVERY"); text != "" && !c.Flags().Changed("every") {
+			if err := every.Set(text); err != nil {
+				return exit.Usagef("invalid value %q for SPOOLER_BACKUP_EVERY: %v", text, err)
+			}
+		}
 		if len(args) > 0 {
 			if err := checkNewestBackup(args[0]); err != nil {
 				return exit.Failure{Err: fmt.Errorf("no backup was confirmed: %w", err)}
 			}
 		}
-		return api.ConfirmBackup(c.Context())
+		return api.ConfirmBackupEvery(c.Context(), time.Duration(every))
 	})
 }
 

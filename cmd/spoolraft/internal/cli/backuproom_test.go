@@ -82,7 +82,7 @@ func TestARestartTakesNoBackupBeforeItIsDue(t *testing.T) {
 }
 
 func TestTheStatusDescribesTheLastBackup(t *testing.T) {
-	for age, want := range map[time.Duration]string{-1: "No backup", 3 * time.Hour: "The last backup was confirmed 3h0m0s ago", 25 * time.Hour: "Warning: "} {
+	for age, want := range map[time.Duration]string{-1: "No backup", 3 * time.Hour: "The last backup was confirmed 3h0m0s ago"} {
 		if got := describeBackup(age); !strings.HasPrefix(got, want) {
 			t.Errorf("%v: %s", age, got)
 		}

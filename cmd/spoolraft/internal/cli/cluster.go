@@ -182,7 +182,7 @@ func printCluster(c *cobra.Command, o client.Cluster) error {
 	for _, w := range o.WarningDetails {
 		fmt.Fprintln(out, "Warning: "+w.Text+".")
 	}
-	if o.BackupAgeMs != 0 {
+	if o.BackupAgeMs != 0 && !warns(o, warning.BackupLate) { // That warning gives the age.
 		fmt.Fprintln(out, describeBackup(time.Duration(o.BackupAgeMs)*time.Millisecond))
 	}
 	rows := [][]string{{"NODE", "ROLE", "STATE", "LAG", "APPLIED", "CLOCK", "VERSION", "API", "PEER", "INSTANCE", "MEMORY", "DISK"}}
@@ -197,16 +197,10 @@ func printCluster(c *cobra.Command, o client.Cluster) error {
 	return table(out, rows)
 }
 
-// maxBackupAge is the age beyond which backups seem to have stopped. The alert SpoolraftBackupOld has the same limit.
-const maxBackupAge = 24 * time.Hour
-
 // describeBackup describes the last confirmed backup. A negative age means that there is none.
 func describeBackup(age time.Duration) string {
-	switch {
-	case age < 0:
+	if age < 0 {
 		return "No backup has been confirmed."
-	case age > maxBackupAge:
-		return fmt.Sprintf("Warning: the last backup was confirmed %v ago, so check the job that takes them.", age.Round(time.Second))
 	}
 	return fmt.Sprintf("The last backup was confirmed %v ago.", age.Round(time.Second))
 }

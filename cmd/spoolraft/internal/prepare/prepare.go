@@ -368,7 +368,7 @@ func (r Request) readShared(nodes []Node, result *Result) (map[string][]byte, er
 }
 
 // backupTarget matches the lines of backup.env with which one node uploads backups.
-var backupTarget = regexp.MustCompile(`(?m)^(BACKUP_TO|RCLONE_\w+)=.*\n?`)
+var backupTarget = regexp.MustCompile(`(?m)^(BACKUP_TO|SPOOLER_BACKUP_EVERY|RCLONE_\w+)=.*\n?`)
 
 // isOwnFile reports whether each node gets its own version of a file in its directory.
 func isOwnFile(name string) bool {

@@ -33,7 +33,10 @@ func (a administration) Overview(ctx context.Context) httpapi.ClusterOverview {
 	w.Append(fileWarnings(a.Notes()))
 	w.Add(warning.KafkaGroupShared, a.channels.SharedGroups()...)
 	if a.backup != nil {
-		out.BackupAgeMs = a.backup.ageMs(decodeReports(a.Notes()), time.Now())
+		now := time.Now()
+		last := a.backup.latest(decodeReports(a.Notes()), now)
+		out.BackupAgeMs = last.ageMs(now)
+		w.Add(warning.BackupLate, last.warnings(now)...)
 	}
 	out.Warnings = w.Warnings
 	out.WarningDetails = w.Details()
@@ -41,9 +44,9 @@ func (a administration) Overview(ctx context.Context) httpapi.ClusterOverview {
 }
 
 // ConfirmBackup implements httpapi.Cluster.
-func (a administration) ConfirmBackup() {
+func (a administration) ConfirmBackup(interval time.Duration) {
 	if a.backup != nil {
-		a.backup.confirm()
+		a.backup.confirm(decodeReports(a.Notes()), time.Now(), interval)
 	}
 }
 

@@ -11,7 +11,7 @@
 //	node.go, lameduck.go, signals.go         the start and the shutdown of one node
 //	listeners.go, connections.go, hosts.go   the HTTP listeners and their limits
 //	reload.go, filestatus.go, expiry.go      key and certificate files, and the warnings about them
-//	lastbackup.go                            the age of the last backup in the status
+//	lastbackup.go                            the age of the last backup, and when the next is late
 //	queue*.go, topics.go, refused*.go        the queues and topics that files declare
 //	openports.go, gossipname.go              checks of the node's addresses
 //	healthcheck.go, hold*.go, idle.go        the commands for containers and Kubernetes

@@ -33,7 +33,7 @@ func shorten(hash digest) string { return hex.EncodeToString(hash[:6]) }
 // different versions exchange it as JSON, so its field names must not change.
 type fileReport struct {
 	warning.List
-	LastBackup   int64             `json:",omitempty"` // see [lastBackup]
+	confirmation                   // see [lastBackup]
 	Fingerprints map[string]string // a fingerprint of each key file, by the name of its flag
 }
 
@@ -64,7 +64,7 @@ func newFileStatus(node string, s *secrets, backup *lastBackup) *fileStatus {
 }
 
 func (f *fileStatus) collectors() []prometheus.Collector {
-	return []prometheus.Collector{f.expiry, f.renewal, f.rejected, f.differs}
+	return []prometheus.Collector{f.expiry, f.renewal, f.rejected, f.differs, f.backup.collector()}
 }
 
 // note returns the latest [fileReport] as JSON, for the cluster to pass on to the other nodes. It
@@ -77,7 +77,7 @@ func (f *fileStatus) note() string { return *f.encoded.Load() }
 func (f *fileStatus) update(notes map[string]string) {
 	s := f.secrets
 	reports := decodeReports(notes)
-	report := fileReport{Fingerprints: s.fingerprints, LastBackup: f.backup.learn(reports)}
+	report := fileReport{Fingerprints: s.fingerprints, confirmation: f.backup.learn(reports)}
 	for _, file := range s.files {
 		f.rejected.WithLabelValues(file.flag).Set(oneIf(file.failed != nil))
 		if file.failed != nil {

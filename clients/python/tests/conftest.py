@@ -280,7 +280,7 @@ class Scripted(ThreadingHTTPServer):
                 self.end_headers()
                 self.wfile.write(body or b"")
 
-            do_GET = do_HEAD = do_POST
+            do_GET = do_HEAD = do_PUT = do_PATCH = do_POST
 
         super().__init__(("127.0.0.1", 0), Handler)
         self.url = f"http://127.0.0.1:{self.server_port}"

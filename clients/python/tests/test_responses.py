@@ -125,3 +125,27 @@ def test_an_error_without_a_body_or_a_length_keeps_its_status(scripted: Callable
     with pytest.raises(OutcomeUnknown) as raised:
         spoolraft.Client(scripted((status, {}, None)).url, "test").send("q", "x")
     assert raised.value.status == status
+
+
+@pytest.mark.parametrize(
+    "answer",
+    [
+        (404, {}, b'{"message": "No route."}'),
+        (403, {}, b""),
+        (405, {}, b""),
+        GATEWAY,
+        LOGIN,
+        (200, {}, b"{}"),
+        (200, {}, b'{"update": ""}'),
+    ],
+)
+def test_exist_ok_changes_nothing_if_it_cannot_learn_the_losses(
+    scripted: Callable[..., Scripted], answer: Reply
+) -> None:
+    server = scripted((409, {}, b'{"message": "It exists.", "kind": "queue_exists"}'), answer)
+    with (
+        spoolraft.Client(server.url, api_key="test", retry_for=0) as client,
+        pytest.raises(spoolraft.Error, match=r"was not changed.*update_queue"),
+    ):
+        client.create_queue("q", exist_ok=True, dedupWindowSeconds=7200)
+    assert set(server.paths[1:]) == {"/v1/spools/default/queues/q/losses"}

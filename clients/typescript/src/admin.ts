@@ -159,12 +159,11 @@ export class Admin<P extends object> {
   }
 
   async #losses(queue: string, settings: api.QueueSettings, options: CallOptions): Promise<string[]> {
-    const request = resource<{ update: string[] }>("POST", `${this.requests.queue(queue)}/losses`, "update", settings);
     try {
-      return (await this.call(request, options)).update;
+      return await this.call(this.requests.queueLosses(queue, settings), options);
     } catch (error) {
-      const { status, kind } = requestError(error);
-      if (status === 404 && !kind) return []; // A node of 0.10.0 cannot tell.
+      requestError(error).message +=
+        " The queue exists, and was not changed, because the request for its losses failed. To change it without that check, call updateQueue.";
       throw error;
     }
   }

@@ -84,6 +84,15 @@ export class Requests {
     return `${this.spool}/queues/${segment("queue", name)}`;
   }
 
+  queueLosses(queue: string, settings: object): Request<string[]> {
+    const read = (response: Response): string[] => {
+      const { update } = JSON.parse(response.body.toString());
+      assert(Array.isArray(update), "The losses are missing.");
+      return update;
+    };
+    return { method: "POST", path: `${this.queue(queue)}/losses`, idempotent: true, read, ...json(settings) };
+  }
+
   topic(name: string): string {
     return `${this.spool}/topics/${segment("topic", name)}`;
   }

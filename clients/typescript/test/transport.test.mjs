@@ -213,3 +213,24 @@ test("a second timeout keeps the new connections", async (t) => {
   await client.send("q", "e");
   assert.equal(sockets.size, opened);
 });
+
+test("existOk changes nothing if it cannot learn the losses", async (t) => {
+  const answers = [
+    [404, '{"message": "No route."}'],
+    [403, ""],
+    [405, ""],
+    [502, ""],
+    [200, "<h1>Sign in</h1>"],
+    [200, "{}"],
+    [200, '{"update": ""}'],
+  ];
+  for (const [status, body] of answers) {
+    const { url, requests } = await scripted(t, ({ method }, response) => {
+      if (method === "PUT") response.writeHead(409).end('{"message": "It exists.", "kind": "queue_exists"}');
+      else response.writeHead(status).end(body);
+    });
+    const creation = connect([url], { retryForMs: 0 }).createQueue("q", { dedupWindowSeconds: 60 }, { existOk: true });
+    await assert.rejects(creation, { message: /was not changed.*updateQueue/ });
+    assert.deepEqual(new Set(requests.map(({ method }) => method)), new Set(["PUT", "POST"]));
+  }
+});

@@ -143,7 +143,11 @@ const remove = (path, query) => call('DELETE', path, { query }).catch(orNull);
 const orNull = error => error.kind?.endsWith('_not_found') ? null : Promise.reject(error);
 
 /** What a change with the given body would lose, as update, and what a deletion would, as delete. */
-export const losses = async (path, body, signal) => (await call('POST', `${path}/losses`, { body, signal })).json();
+export async function losses(path, body, signal) {
+  const lost = await (await call('POST', `${path}/losses`, { body, signal })).json().catch(() => null);
+  if (Array.isArray(lost?.update) && Array.isArray(lost.delete)) return lost;
+  throw new Error('Nothing was changed, because the response does not say what would be lost. Check your proxy.');
+}
 
 /** A warning about the nodes that a change of an API key or a channel has not reached, or undefined. */
 export function uninformed(answer) {

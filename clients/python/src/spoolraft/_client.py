@@ -129,8 +129,8 @@ class Client:
         try:
             return self._call(self._requests.queue_losses(queue, settings), end)
         except Error as e:
-            if e.status == 404 and not e.kind:  # a node of 0.10.0 cannot tell
-                return []
+            e.message += " The queue exists, and was not changed, because the request for its losses failed."
+            e.message += " To change it without that check, call update_queue."
             raise
 
     def update_queue(self, /, queue: str, *, timeout: float | None = None, **settings: Any) -> dict[str, Any]:

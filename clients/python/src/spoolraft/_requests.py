@@ -95,7 +95,7 @@ class Requests:
 
     def queue_losses(self, queue: str, settings: Json) -> Request[list[str]]:
         path = f"{self._queue(queue)}/losses"
-        return Request("POST", path, lambda r: list(r.json()["update"]), headers=JSON_HEADERS, body=_encode(settings))
+        return Request("POST", path, _read_losses, headers=JSON_HEADERS, body=_encode(settings))
 
     def schedule(self, name: str) -> Request[Json]:
         return Request("GET", self._schedule(name), _read_schedule)
@@ -325,6 +325,13 @@ def _read_subscription(response: Response) -> Json:
     if "queue" not in subscription:
         raise ValueError("a subscription names its queue")
     return subscription
+
+
+def _read_losses(response: Response) -> list[str]:
+    losses = response.json()["update"]
+    if not isinstance(losses, list):
+        raise TypeError("the losses are no list")
+    return losses
 
 
 def _read_schedule(response: Response) -> Json:

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 
@@ -14,16 +15,15 @@ import (
 )
 
 // lossGuard stops a command that would delete messages or forget deduplication keys, unless it has --force.
+// It also stops one whose losses it cannot learn.
 type lossGuard struct {
-	force   bool
-	command *cobra.Command
+	force bool
 }
 
 // lossPreview asks the server what a command would lose.
 type lossPreview func() (client.Losses, error)
 
 func (g *lossGuard) add(c *cobra.Command) {
-	g.command = c
 	c.Flags().BoolVar(&g.force, "force", false, "go ahead even if this deletes messages or forgets deduplication keys")
 }
 
@@ -40,16 +40,21 @@ func (g *lossGuard) check(preview lossPreview, subject string, relevant func(cli
 		return nil
 	}
 	all, err := preview()
-	e, isRefusal := errors.AsType[*client.Error](err)
-	switch lacksPreviews := isRefusal && e.Status == http.StatusNotFound && e.Kind == ""; {
-	case lacksPreviews:
-		noteWarning(g.command.ErrOrStderr(), "a node of 0.10.0 cannot tell whether "+subject+" deletes messages or forgets deduplication keys")
-	case err != nil:
+	switch {
+	case rejectsTheCommand(err):
 		return err
+	case err != nil:
+		return fmt.Errorf("nothing was changed: cannot tell whether %s deletes messages or forgets deduplication keys; to skip this check, add --force: %w", subject, err)
 	case len(relevant(all)) > 0:
 		return exit.Usagef("nothing was changed: %s %s; to accept that, add --force", subject, strings.Join(relevant(all), ", and "))
 	}
 	return nil
+}
+
+// rejectsTheCommand reports whether the error of a preview is one that the command would get with --force too.
+func rejectsTheCommand(err error) bool {
+	e, ok := errors.AsType[*client.Error](err)
+	return ok && (e.Kind != "" || e.Status == http.StatusBadRequest)
 }
 
 func channelLosses(ctx context.Context, api *client.Client, channel string) (client.Losses, error) {
@@ -62,6 +67,9 @@ func connectorLosses(ctx context.Context, api *client.Client, connector string) 
 		page, err := api.Channels(ctx, list)
 		if err != nil {
 			return all, err
+		}
+		if page.Items == nil {
+			return all, exit.Failure{Err: errors.New("the response has no list of channels")}
 		}
 		for _, c := range page.Items {
 			if connectorOf(c) != connector {

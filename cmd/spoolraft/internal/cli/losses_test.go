@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -86,13 +87,6 @@ func TestOnlyAnExplicitRequestRemovesAFilter(t *testing.T) {
 	}
 }
 
-func TestANodeWithoutPreviewsIsNamed(t *testing.T) {
-	got, _ := run(t, "", strings.Fields("topic delete t"), reply{status: 404, body: `{"message":"This path does not exist."}`}, reply{status: 204})
-	if got.code != exit.Done || !strings.Contains(got.stderr, "cannot tell") {
-		t.Errorf("%+v", got)
-	}
-}
-
 func TestPruningAScheduleNeedsForceUnlessItIsRenamed(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
@@ -147,4 +141,33 @@ func TestAnEmptyFilterOfAJobNeverMeansAll(t *testing.T) {
 		}
 	}
 	s.prints("queue purge q", "done 1 1")
+}
+
+// A gateway may lack the route for losses, and respond by itself.
+func TestAGuardWithoutAnAnswerRefuses(t *testing.T) {
+	const noRoute = `{"message":"no route matched"}`
+	for _, line := range []string{
+		"queue update q --dedup-window 2h", "topic update t --dedup-window 2h", "topic delete t", "spool update s --max-retention 1h", "spool delete s",
+		"channel put hook", "channel delete hook", "connector delete keys",
+	} {
+		for _, answer := range []reply{
+			{status: 404, body: noRoute}, {status: 403, body: noRoute}, {status: 405}, {status: 502},
+			{status: 200, body: "<h1>Sign in</h1>"}, {status: 200, body: `{}`}, {status: 200, body: `{"update":null,"delete":null}`},
+		} {
+			got, requests := run(t, "{}", strings.Fields(line), answer)
+			if got.code == exit.Done || !strings.Contains(got.stderr, "nothing was changed: cannot tell") || !strings.Contains(got.stderr, "--force") {
+				t.Errorf("%s after %+v: %+v", line, answer, got)
+			}
+			if slices.ContainsFunc(requests, isChange) {
+				t.Errorf("%s after %+v made the requests %+v", line, answer, requests)
+			}
+		}
+		if _, requests := run(t, "{}", strings.Fields(line+" --force"), reply{status: 404, body: noRoute}); len(requests) != 1 || !isChange(requests[0]) {
+			t.Errorf("%s --force made the requests %+v", line, requests)
+		}
+	}
+}
+
+func isChange(r request) bool {
+	return !strings.HasPrefix(r.line, "GET ") && !strings.HasSuffix(r.line, "/losses")
 }

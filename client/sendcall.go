@@ -17,9 +17,8 @@ const (
 	headerCall   = "Spoolraft-Call"
 	headerTicket = "Spoolraft-Ticket"
 
-	// After a node has had no ticket, the client pauses before it asks again. The pause doubles, so that it is
-	// short for a node that was only behind, and a server without tickets is seldom asked.
-	firstTicketPause, maxTicketPause = 250 * time.Millisecond, 10 * time.Second
+	// ticketPause keeps a client from asking before every send if a proxy blocks the request for a ticket.
+	ticketPause = 250 * time.Millisecond
 )
 
 // sessions holds what a client needs to name its calls.
@@ -27,7 +26,6 @@ type sessions struct {
 	mu        sync.Mutex
 	ticket    string
 	notBefore time.Time // of the next request for a ticket
-	pause     time.Duration
 	free      []session
 }
 
@@ -66,9 +64,8 @@ func (s *sessions) setTicket(ticket string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.ticket = ticket
-	if ticket == "" && !time.Now().Before(s.notBefore) {
-		s.pause = min(max(2*s.pause, firstTicketPause), maxTicketPause)
-		s.notBefore = time.Now().Add(s.pause)
+	if ticket == "" {
+		s.notBefore = time.Now().Add(ticketPause)
 	}
 }
 
@@ -152,7 +149,7 @@ func (c *Client) nameAttempt(ctx context.Context, p *attemptSchedule, k *call) *
 	}
 	k.header.Set(headerCall, s.name+itemsField(k.items))
 	if s.inDoubt && !s.keyed {
-		k.query.Set(paramRepeatable, "true") // A node that would ignore the name then refuses the request.
+		k.query.Set(paramRepeatable, "true") // The node then refuses the request if a proxy has removed the name.
 	}
 	return nil
 }
@@ -164,7 +161,7 @@ func (s *sendCall) chooseName(ticket string) {
 	}
 }
 
-// ticket returns a ticket, or "" if the cluster issues none. It fails if the node is unavailable.
+// ticket returns a ticket, or "" if it gets none. It fails if the node is unavailable.
 func (c *Client) ticket(ctx context.Context, p *attemptSchedule, patient bool) (string, *Error) {
 	ticket, ask := c.sessions.current()
 	if !ask {

@@ -6,9 +6,8 @@ import { OutcomeUnknownError, type SpoolraftError } from "./errors.js";
 import { now } from "./time.js";
 
 export const FORGOTTEN = "call_forgotten";
-// After a node has had no ticket, the client pauses before it asks again. The pause doubles for servers that never have one.
-const FIRST_PAUSE = 250;
-const LONGEST_PAUSE = 10_000;
+// Keeps a client from asking before every send if a proxy blocks the request for a ticket.
+const TICKET_PAUSE = 250;
 
 /** Makes one call at a time. The cluster remembers only its latest. */
 class Session {
@@ -20,7 +19,6 @@ class Session {
 export class Sessions {
   ticket: string | undefined;
   #notBefore = -Infinity;
-  #pause = FIRST_PAUSE;
   readonly #free: Session[] = [];
 
   get wantsTicket(): boolean {
@@ -30,9 +28,7 @@ export class Sessions {
   /** Records the ticket that a node has issued, or that it has none. */
   setTicket(ticket: string | undefined): void {
     this.ticket = ticket;
-    if (!this.wantsTicket) return;
-    this.#notBefore = now() + this.#pause;
-    this.#pause = Math.min(2 * this.#pause, LONGEST_PAUSE);
+    if (!ticket) this.#notBefore = now() + TICKET_PAUSE;
   }
 
   async call<T>(keyed: boolean, run: (call: SendCall) => Promise<T>): Promise<T> {
@@ -68,7 +64,7 @@ export class SendCall {
     return !this.name && !this.#inDoubt;
   }
 
-  /** A node that would ignore the name must refuse the next attempt. */
+  /** The node must refuse the next attempt if a proxy has removed its name. */
   get reliesOnName(): boolean {
     return this.#inDoubt && !this.keyed;
   }

@@ -12,7 +12,7 @@ export class Sending {
   uncertain = false;
   #path;
   #request;
-  /** @type {string | null} The header that names the call. It is null if the cluster issues no tickets. */
+  /** @type {string | null} The header that names the call. It is null if the node had no ticket. */
   #name = null;
   #forgotten = false;
 

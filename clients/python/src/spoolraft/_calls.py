@@ -13,7 +13,7 @@ from ._errors import Error, OutcomeUnknown
 
 TICKET_HEADER = "Spoolraft-Ticket"
 FORGOTTEN = "call_forgotten"
-FIRST_PAUSE, LONGEST_PAUSE = 0.25, 10.0  # after a node has had no ticket; it doubles, for servers that never have one
+TICKET_PAUSE = 0.25  # keeps a client from asking before every send if a proxy blocks the request for a ticket
 
 
 @dataclass
@@ -30,7 +30,6 @@ class Sessions:
     def __init__(self) -> None:
         self.ticket = ""
         self._not_before = -math.inf
-        self._pause = FIRST_PAUSE
         self._free: list[Session] = []
 
     @property
@@ -40,9 +39,8 @@ class Sessions:
     def set_ticket(self, ticket: str) -> None:
         """Records the ticket that a node has issued, or "" if it has none."""
         self.ticket = ticket
-        if self.wants_ticket:
-            self._not_before = time.monotonic() + self._pause
-            self._pause = min(2 * self._pause, LONGEST_PAUSE)
+        if not ticket:
+            self._not_before = time.monotonic() + TICKET_PAUSE
 
     def begin(self, *, keyed: bool) -> SendCall:
         try:
@@ -75,7 +73,7 @@ class SendCall:
 
     @property
     def relies_on_name(self) -> bool:
-        """Whether a node that would ignore the name must refuse the next attempt."""
+        """Whether the node must refuse the next attempt if a proxy has removed its name."""
         return self.in_doubt and not self.keyed
 
     def choose_name(self, ticket: str) -> None:

@@ -399,7 +399,7 @@ class Transport:
         return result
 
     def _ticket(self, pace: Pace) -> str:
-        """Returns a ticket, or "" if the cluster issues none. It raises Failure if the node is unavailable."""
+        """Returns a ticket, or "" if it gets none. It raises Failure if the node is unavailable."""
         if self._sessions.wants_ticket:
             try:
                 self._sessions.set_ticket(self._attempt(TICKET_REQUEST, pace))

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"uuid"
 
 	"go.opentelemetry.io/otel/propagation"
 	semconv "go.opentelemetry.io/otel/semconv/v1.45.0"
@@ -239,7 +240,7 @@ func (ch *Channel) keyForCall(step int, l *load) string {
 	}
 	id := fsm.FingerprintOf(fmt.Sprintf("%s %d %s", ch.name, step, key))
 	id[6], id[8] = id[6]&0x0f|0x80, id[8]&0x3f|0x80 // format the key as a version 8 UUID, because some servers accept only UUIDs
-	return fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:])
+	return uuid.UUID(id).String()
 }
 
 // call runs another channel. The call is not deduplicated, but the called channel's other

@@ -338,7 +338,9 @@ func appendMessageJSON(b []byte, d *fsm.Delivery) []byte {
 		b = append(format.AppendTime(append(b, `,"createdAt":"`...), d.CreatedAtMs), '"')
 	}
 	if d.StableID != (fsm.StableID{}) {
-		b = append(format.StableUUID(d.StableID).Append(append(b, `,"stableId":"`...)), '"')
+		b = append(b, `,"stableId":"`...)
+		b, _ = format.StableUUID(d.StableID).AppendText(b) // It cannot fail.
+		b = append(b, '"')
 	}
 	if first := d.First; first != nil {
 		b = format.AppendID(append(b, `,"firstId":"`...), first.ID)

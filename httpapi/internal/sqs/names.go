@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
-	"encoding/hex"
 	"fmt"
 	"net/url"
 	"strings"
+	"uuid"
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/format"
@@ -163,24 +163,20 @@ func messageID(id fsm.StableID) string { return format.StableUUID(id).String() }
 
 // ParseMessageID reverses [messageID].
 func ParseMessageID(text string) (fsm.StableID, bool) {
-	if !validUUID(text) {
+	raw, err := uuid.Parse(text)
+	if err != nil {
 		return fsm.StableID{}, false
 	}
-	raw, _ := hex.DecodeString(strings.ReplaceAll(text, "-", "")) // validUUID has checked the digits.
-	high, low := binary.BigEndian.Uint64(raw), binary.BigEndian.Uint64(raw[8:])
+	high := binary.BigEndian.Uint64(raw[:])
+	low := binary.BigEndian.Uint64(raw[8:])
 	id := fsm.StableID{Queue: high>>16<<12 | high&0xFFF, Message: low & (1<<62 - 1)}
 	return id, id != fsm.StableID{} && strings.EqualFold(messageID(id), text)
 }
 
+// validUUID accepts only the form with hyphens and nothing around it.
 func validUUID(s string) bool {
-	for i := range len(s) {
-		c, hyphen := s[i], i == 8 || i == 13 || i == 18 || i == 23
-		digit := c >= '0' && c <= '9' || c >= 'a' && c <= 'f' || c >= 'A' && c <= 'F'
-		if hyphen && c != '-' || !hyphen && !digit {
-			return false
-		}
-	}
-	return len(s) == 36
+	_, err := uuid.Parse(s)
+	return err == nil && len(s) == 36
 }
 
 func sequenceNumber(id fsm.MessageID) string { return fmt.Sprintf("%020d", id.Message) }

@@ -191,8 +191,6 @@ func TestFaultsTestNamesEachMistake(t *testing.T) {
 		{"-together checks-first-item", "--case items --topic", "lost", "stored in part"},
 		{"key-per-ten-attempts", "--case unknown", "repeated", "outside every loop"},
 		{"logs-refusals", "--case full", "lost", "--reports"},
-		{"logs-refusals", "--case full --strict=false", "lost", "--reports"},
-		{"logs-refusals", "--case full --strict", "lost", "--reports"},
 		{"logs-refusals", "--case full --reports ^failed", "lost", "--reports"},
 		{"", "--case unavailable --attempt-timeout 1ms --hang-after 4s", "left-out", ""},
 		{"one-key", "", "lost", "a key of its own"},

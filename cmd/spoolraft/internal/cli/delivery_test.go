@@ -212,9 +212,7 @@ func TestOneCommandRemovesARetentionFromAllQueues(t *testing.T) {
 func TestEveryRecoveryRestartsTheRetention(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
-	for n, command := range []string{
-		"queue recover QUEUE", "queue recover QUEUE --restart-retention", "recover HANDLE", "recover HANDLE --restart-retention", "recover HANDLE --delay 1",
-	} {
+	for n, command := range []string{"queue recover QUEUE", "recover HANDLE", "recover HANDLE --delay 1"} {
 		queue := fmt.Sprint("q", n)
 		before := s.failOne(queue, "30m")
 		s.await(queue, func(c client.Counts) bool { return c.SampledAt.After(before.CreatedAt) })

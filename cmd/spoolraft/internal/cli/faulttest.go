@@ -78,8 +78,6 @@ The exit code is 0 if every case that applies has passed, and 1 otherwise.`,
 	t.shared.register(f)
 	outage := f.Lookup("outage")
 	outage.DefValue, outage.Usage = "0", "fixed length of an outage (default: until the producer gives up; see --hang-after)"
-	f.Bool("strict", true, "has no effect, because every test is strict")
-	f.Lookup("strict").Hidden = true
 	f.StringVar(&t.reports, "reports", "", "regular expression `pattern` for a line of output that reports a failed send")
 	f.BoolVar(&t.test.Parallel, "parallel", false, "run cases side by side, for a producer of which several copies can run at once")
 	f.BoolVar(&t.test.Topic, "topic", false, "test publishes to a topic instead of sends to a queue")

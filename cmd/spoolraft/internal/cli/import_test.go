@@ -97,23 +97,11 @@ func TestEditedImport(t *testing.T) {
 		"sorted":   {"a a b c", "a b a c"},
 		"repeated": {"a a b a c", "a b a c a"},
 	} {
-		for _, keyBy := range []string{"content", "position"} { // The first import may have used line numbers as deduplication keys.
-			s.ok("queue create --dedup-window 1h", queue+keyBy)
-			s.exits(exit.Done, "", "a\nb\na\nc\n", "send --lines --dedup-key k --key-by", keyBy, queue+keyBy)
-			s.exits(exit.Done, "", strings.ReplaceAll(tt.second, " ", "\n"), "send --lines --dedup-key k", queue+keyBy)
-			s.holds(queue+keyBy, strings.Fields(tt.want)...)
-		}
+		s.ok("queue create --dedup-window 1h", queue)
+		s.exits(exit.Done, "", "a\nb\na\nc\n", "send --lines --dedup-key k", queue)
+		s.exits(exit.Done, "", strings.ReplaceAll(tt.second, " ", "\n"), "send --lines --dedup-key k", queue)
+		s.holds(queue, strings.Fields(tt.want)...)
 	}
-}
-
-func TestImportThatCannotBeComparedIsRejected(t *testing.T) {
-	t.Parallel()
-	s := newShell(t)
-	s.ok("queue create q --dedup-window 1h")
-	s.exits(exit.Done, "", "a\nb\n", "send q --lines --dedup-key k --key-by position")
-	s.ok("recv q --ack")
-	s.exits(exit.Failed, "--key-by position", "a\nb\nc\n", "send q --lines --dedup-key k")
-	s.holds("q", "b")
 }
 
 // If a line is not valid UTF-8, the error suggests --raw. Repeating the import with --raw does not store

@@ -89,8 +89,7 @@ func jobCommand(j client.Job, c *cobra.Command) *cobra.Command {
 	case runsNow(j):
 		f.BoolVar(&j.IncludeLater, "include-later", false, "also run the messages that were sent or released with a delay or a delivery time")
 	case recoversFailed:
-		acceptRestartRetention(f)
-		j.RestartRetention = true
+		j.RestartRetention = true // A repeat with the same --job must equal the first request, which may have had this field.
 	default:
 		f.StringVar(&j.State, "state", "", "only messages in this state: failed, visible or delayed (default: all)")
 	}

@@ -146,9 +146,8 @@ func recoverCommand() *cobra.Command {
 		Args: cobra.ExactArgs(1),
 	}
 	c.Flags().Var(&delay, "delay", "time before the message becomes visible")
-	acceptRestartRetention(c.Flags())
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
-		err := api.RecoverWith(c.Context(), args[0], client.RecoverOptions{Delay: time.Duration(delay), RestartRetention: true})
+		err := api.RecoverWith(c.Context(), args[0], client.RecoverOptions{Delay: time.Duration(delay)})
 		return advise(err, "Repeat the command. If it then reports stale_token, this attempt succeeded or the message has changed.")
 	})
 }

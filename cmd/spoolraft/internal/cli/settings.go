@@ -71,13 +71,6 @@ func (s *settingFlags) given(f *pflag.FlagSet) client.Settings {
 	return p
 }
 
-// acceptRestartRetention adds a flag that has no effect, because the command always asks for the restart.
-func acceptRestartRetention(f *pflag.FlagSet) {
-	const name = "restart-retention"
-	f.Bool(name, true, "")
-	f.Lookup(name).Hidden = true
-}
-
 func ifChanged[T any](f *pflag.FlagSet, name string, value T) *T {
 	if !f.Changed(name) {
 		return nil

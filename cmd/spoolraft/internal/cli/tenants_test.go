@@ -77,35 +77,33 @@ func TestWorkPassesTenantAndTopic(t *testing.T) {
 	}
 }
 
-func TestAnOlderImportToATopicIsNotDoubled(t *testing.T) {
-	t.Parallel()
-	s := newShell(t)
-	for _, line := range []string{"queue create q", "topic create t --dedup-window 1h", "topic subscribe t q"} {
-		s.ok(line)
-	}
-	const publish = "publish t --lines --dedup-key monday --tenant a"
-	s.exits(exit.Done, "", "x\ny\n", publish+" --shared-keys")
-	s.exits(exit.Done, "its own --dedup-key", "x\ny\nx\n", publish)
-	s.holds("q", "x", "y", "x")
-}
-
 func TestTenantsImportTheSameLines(t *testing.T) {
 	t.Parallel()
-	for _, keyBy := range []string{"", " --key-by position"} {
+	for _, command := range []string{"send q", "publish t"} {
 		s := newShell(t)
-		s.ok("queue create q --dedup-window 1h")
-		send := "send q --lines --dedup-key monday" + keyBy + " --tenant "
-		s.exits(exit.Done, "", "x\ny\n", send+"a --shared-keys") // An import without the tenant in its keys got this far.
+		for _, line := range []string{"queue create q --dedup-window 1h", "topic create t --dedup-window 1h", "topic subscribe t q"} {
+			s.ok(line)
+		}
 		for _, tenant := range []string{"a", "b", "c", "a", "b"} {
-			s.exits(exit.Done, "", "x\ny\nx\n", send+tenant)
+			s.exits(exit.Done, "", "x\ny\nx\n", command+" --lines --dedup-key monday --tenant "+tenant)
 			if got := s.messages("peek q --all --tenant " + tenant); len(got) != 3 {
-				t.Errorf("%s%s has stored %+v", send, tenant, got)
+				t.Errorf("%s has stored %+v for %s", command, got, tenant)
 			}
 		}
-		s.ok("queue purge q")
-		s.exits(exit.Done, "count as already there", "x\ny\nx\n", send+"a")
-		s.holds("q")
 	}
+}
+
+// An import must get the keys that it got from a released command line, or a repeat would store its lines again.
+func TestTheKeysOfAnImportNeverChange(t *testing.T) {
+	t.Parallel()
+	const hashOfX = "2d711642b726b04401627ca9fbac32f5"
+	s := newShell(t)
+	s.ok("queue create q --dedup-window 1h")
+	s.ok("send q first --dedup-key", "monday:"+hashOfX+":1")
+	s.ok("send q second --dedup-key", "monday for a:"+hashOfX+":1")
+	s.exits(exit.Done, "", "x\n", "send q --lines --dedup-key monday")
+	s.exits(exit.Done, "", "x\n", "send q --lines --dedup-key monday --tenant a")
+	s.holds("q", "first", "second")
 }
 
 func TestOneTenantIsExportedWithoutLeases(t *testing.T) {

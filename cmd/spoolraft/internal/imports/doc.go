@@ -2,6 +2,5 @@
 //
 // import.go has the flags and sends the requests, lines.go and batch.go read the two kinds of input, and report.go says
 // what became of each message. item.go describes an item of a batch, and fields.go decodes and validates it. keys.go derives
-// the deduplication keys, and shared.go recognizes those of an earlier import that left the tenant out. The tests
-// of package cli run the whole commands.
+// the deduplication keys. The tests of package cli run the whole commands.
 package imports

@@ -17,10 +17,8 @@ import (
 // Flags holds the flags that make the send and publish commands read many messages from one input.
 type Flags struct {
 	lines, batch, raw    bool
-	sharedKeys           bool
 	keepTimes, dropTimes bool
 	dropProvenance       bool
-	keyBy                string
 
 	RepeatsTimeouts bool // whether the user has left the limits on retries at their defaults; see [importer.sendOrRepeat]
 }
@@ -39,8 +37,6 @@ func (m *Flags) Add(f *pflag.FlagSet) {
 	f.BoolVar(&m.dropTimes, "drop-times", false, "with --batch, make exported messages visible at once, even those that were sent for later")
 	f.BoolVar(&m.dropProvenance, "drop-provenance", false, "with --batch, import exported messages without their topics, SNS notifications and SQS fields")
 	f.BoolVar(&m.raw, "raw", false, "with --lines, send each non-empty line byte for byte, without decoding it as text")
-	f.BoolVar(&m.sharedKeys, "shared-keys", false, "with --lines and --dedup-key, leave --tenant out of the keys, to repeat an import that began with such keys")
-	f.StringVar(&m.keyBy, "key-by", "", "with --lines and --dedup-key, derive keys from each line's content or position (default: content, after checking for an earlier import by position)")
 }
 
 // Check rejects incompatible flags. The parameter template holds the values of the flags that apply to
@@ -49,12 +45,6 @@ func (m Flags) Check(args []string, template client.Message, asJSON bool) error 
 	switch {
 	case m.raw && !m.lines:
 		return exit.Usagef("--raw requires --lines; a single payload is always sent byte for byte")
-	case m.keyBy != "" && (!m.lines || template.Key == ""):
-		return exit.Usagef("--key-by requires --lines and --dedup-key")
-	case m.keyBy != "" && m.keyBy != keyByContent && m.keyBy != keyByPosition:
-		return exit.Usagef("--key-by must be content or position")
-	case m.sharedKeys && (!m.lines || template.Key == ""):
-		return exit.Usagef("--shared-keys requires --lines and --dedup-key")
 	case m.keepTimes && !m.batch:
 		return exit.Usagef("--keep-times requires --batch")
 	case m.dropTimes && !m.batch:
@@ -114,7 +104,6 @@ type importer struct {
 	to       Target
 	template client.Message
 	keys     importKeys
-	shared   *sharedImport // nil unless an earlier import may have left the tenant out of its keys
 	report   importReport
 }
 
@@ -123,13 +112,13 @@ func Run(c *cobra.Command, api *client.Client, to Target, file string, flags Fla
 	im := importer{
 		Flags: flags, api: api, to: to, template: template,
 		keys:   newImportKeys(template.Key),
-		report: importReport{stdout: c.OutOrStdout(), stderr: c.ErrOrStderr(), json: asJSON, byPosition: flags.keyBy == keyByPosition},
+		report: importReport{stdout: c.OutOrStdout(), stderr: c.ErrOrStderr(), json: asJSON},
 	}
 	if flags.batch {
 		return im.importBatch(c.Context(), c.InOrStdin(), file)
 	}
-	if template.Key != "" && template.Tenant != "" && !flags.sharedKeys {
-		im.keys, im.shared = newImportKeys(template.Key+" for "+template.Tenant), &sharedImport{keys: im.keys}
+	if template.Key != "" && template.Tenant != "" {
+		im.keys = newImportKeys(template.Key + " for " + template.Tenant)
 	}
 	return im.importLines(c.Context(), c.InOrStdin(), file)
 }

@@ -38,10 +38,7 @@ func (im *importer) importLines(ctx context.Context, stdin io.Reader, file strin
 	ctx, stop := exit.UntilSignal(ctx)
 	defer stop()
 	err = im.eachAvailable(ctx, in, func(lines []textfile.Line) error {
-		entries, err := im.entriesOf(ctx, lines)
-		if err == nil {
-			_, err = im.send(ctx, entries)
-		}
+		_, err := im.send(ctx, im.entriesOf(lines))
 		return err
 	})
 	return lineHint(im.report.finish(err), err)
@@ -83,7 +80,7 @@ func (im *importer) skips(line textfile.Line) bool {
 	return len(line.Text) == 0 || !im.raw && len(bytes.TrimSpace(line.Text)) == 0
 }
 
-func (im *importer) entriesOf(ctx context.Context, lines []textfile.Line) ([]entry, error) {
+func (im *importer) entriesOf(lines []textfile.Line) []entry {
 	entries := make([]entry, 0, len(lines))
 	for _, line := range lines {
 		if im.skips(line) {
@@ -92,40 +89,13 @@ func (im *importer) entriesOf(ctx context.Context, lines []textfile.Line) ([]ent
 		}
 		e := entry{Message: im.template, line: line.Number}
 		e.Payload = line.Text
+		if im.template.Key != "" {
+			e.Key = im.keys.ofContent(lineContent(e.Payload))
+			HashKey(&e.Message)
+		}
 		entries = append(entries, e)
 	}
-	if im.template.Key == "" || len(entries) == 0 {
-		return entries, nil
-	}
-	keys, err := im.keysOf(ctx, im.keys, entries)
-	if err == nil && im.shared != nil {
-		err = im.adoptSharedKeys(ctx, entries, keys)
-	}
-	for i, key := range keys {
-		entries[i].Key = key
-		HashKey(&entries[i].Message)
-	}
-	return entries, err
-}
-
-// keysOf returns the deduplication keys of the next lines.
-func (im *importer) keysOf(ctx context.Context, from importKeys, entries []entry) ([]string, error) {
-	// An earlier import may have built its deduplication keys from line numbers. Before the first message, look
-	// for such keys, so that its lines are not stored again. Only a queue can be searched for them.
-	if im.keyBy == "" && !im.to.IsTopic && im.report.sent == 0 {
-		if err := im.adoptPositionKeys(ctx, from, entries[0].line); err != nil {
-			return nil, err
-		}
-	}
-	keys := make([]string, len(entries))
-	for i, e := range entries {
-		if im.keyBy == keyByPosition {
-			keys[i] = from.ofPosition(e.line)
-		} else {
-			keys[i] = from.ofContent(lineContent(e.Payload))
-		}
-	}
-	return keys, nil
+	return entries
 }
 
 // lineBlock is the result of one read.

@@ -16,8 +16,7 @@ import (
 type importReport struct {
 	stdout, stderr io.Writer
 	json           bool
-	byPosition     bool // whether the deduplication keys are derived from line numbers
-	total          int  // messages in the input; 0 for a stream
+	total          int // messages in the input; 0 for a stream
 
 	sent, stored, duplicates, unknown int
 	whitespace                        int   // lines skipped because they hold only whitespace
@@ -146,11 +145,8 @@ func (p *importReport) counts() string {
 }
 
 func (p *importReport) advice() string {
-	switch {
-	case p.unkeyed:
+	if p.unkeyed {
 		return "Send only the missing messages: without --dedup-key, repeating the import stores the others twice"
-	case p.byPosition:
-		return "You can repeat the import with the same keys, provided that every line keeps its position"
 	}
 	return "You can correct the input and repeat the import with the same keys; stored messages are not stored again"
 }

@@ -49,10 +49,6 @@ func (n *Node) Rules() fsm.Version { return n.replica.Rules() }
 // Ticket returns a ticket from this node's own state. See [fsm.Machine.Ticket].
 func (n *Node) Ticket() (fsm.Ticket, bool) { return n.replica.Ticket() }
 
-// Upgraded reports whether the cluster was bootstrapped before the log version [fsm.LaterDefaults], and so
-// still uses the default settings of [fsm.DefaultSettings].
-func (n *Node) Upgraded() bool { return n.replica.Upgraded() }
-
 // AppliedIndex returns the log index of the state that [Node.Documents] reads.
 func (n *Node) AppliedIndex() uint64 {
 	return n.replica.Read(fsm.Query{Kind: fsm.QueryDocument, Document: fsm.ChannelDocument}).AppliedIndex

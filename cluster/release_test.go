@@ -171,9 +171,6 @@ func TestReleasedDirectories(t *testing.T) {
 				if s := mustDo(t, n, fsm.Command{Op: fsm.OpCreateQueue, Queue: "new"}).Queue.Settings; s != defaults {
 					t.Errorf("its defaults are %+v now", s)
 				}
-				if storage.MadeLenient(dir) != (data.version == fsm.BaseVersion) {
-					t.Error("the node validates its settings differently than the release did")
-				}
 			})
 		}
 	})
@@ -190,9 +187,6 @@ func TestReleasedBackups(t *testing.T) {
 		}
 		inBubble(t, func(t *testing.T) {
 			n := data.open(t, to.DataDir, to.LogStore)
-			if storage.MadeLenient(to.DataDir) {
-				t.Error("a new node takes what it should refuse")
-			}
 			if s := stats(t, n, "first"); s.Total == 0 || s.Failed == 0 || s.DedupKeys == 0 {
 				t.Errorf("the queue has %+v", s)
 			}

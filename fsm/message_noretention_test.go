@@ -25,8 +25,8 @@ func TestAnUpgradeChangesOnlyTheRetentionOfNewQueues(t *testing.T) {
 		r.throughSnapshot()
 
 		want.RetentionSeconds = 0
-		if got := createPlain(r, "new"); got != want || r.m.Upgraded() != (first == 0) {
-			t.Errorf("after version %d, a new queue has %+v, want %+v; upgraded: %v", first, got, want, r.m.Upgraded())
+		if got := createPlain(r, "new"); got != want {
+			t.Errorf("after version %d, a new queue has %+v, want %+v", first, got, want)
 		}
 		r.ok(send("new", "x"))
 		r.pass(yearSeconds)

@@ -393,11 +393,3 @@ func (m *Machine) valid(c *Command) bool {
 
 // Rules returns the version that the cluster has adopted, or 0 for none.
 func (m *Machine) Rules() Version { return m.rules }
-
-// Upgraded reports whether the cluster was bootstrapped before log version [LaterDefaults], and so keeps
-// the leases and retries of [DefaultSettings].
-func (m *Machine) Upgraded() bool {
-	first := DefaultSettings()
-	first.RetentionSeconds = m.defaults.RetentionSeconds // [NoRetention] changes it in every cluster.
-	return m.defaults == first
-}

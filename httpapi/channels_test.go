@@ -32,7 +32,6 @@ func (b *localBroker) AppliedIndex() uint64 {
 
 func (b *localBroker) Alone() bool       { return false }
 func (b *localBroker) ClusterID() string { return "c" }
-func (b *localBroker) Upgraded() bool    { return false }
 
 // fakeChannels runs a delivery's checks, but no steps.
 type fakeChannels struct{}

@@ -24,10 +24,9 @@ const (
 
 // Keys holds the API keys of a key file. It is safe for concurrent use. This method replaces the keys:
 //
-//	Reload(text io.Reader, lenient bool) (warning string, err error)
+//	Reload(text io.Reader) (warning string, err error)
 //
-// After an error, the keys are unchanged. If lenient is set, Reload only warns about some lines that it
-// would otherwise reject, so that a key file with such lines keeps working.
+// After an error, the keys are unchanged.
 type Keys = apikey.File
 
 // ParseKeys reads a key file, which has one key on each line:
@@ -35,7 +34,7 @@ type Keys = apikey.File
 //	KEY [blocked] [scopes=send,receive,read,peek,schedule,admin,backup] [spools=NAME,...] [name=LABEL]
 func ParseKeys(text io.Reader) (*Keys, error) {
 	k := new(Keys)
-	if _, err := k.Reload(text, false); err != nil {
+	if _, err := k.Reload(text); err != nil {
 		return nil, err
 	}
 	return k, nil

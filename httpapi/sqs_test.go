@@ -341,7 +341,7 @@ func TestSQSLongPolls(t *testing.T) {
 		"send":     {func(r *sqsRig) { r.ok("SendMessage", oneMessage) }, "", 1},
 		"deletion": {func(r *sqsRig) { r.ok("DeleteQueue", toQueue) }, wire.QueueDoesNotExist.Code, 0},
 		"revocation": {func(r *sqsRig) {
-			if _, err := r.keyFile.Reload(strings.NewReader("send-key"), false); err != nil {
+			if _, err := r.keyFile.Reload(strings.NewReader("send-key")); err != nil {
 				r.t.Error(err)
 			}
 			r.ok("SendMessage", oneMessage, "X-Amz-Security-Token", "send-key")

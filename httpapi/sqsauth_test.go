@@ -56,7 +56,7 @@ func TestSQSCredentialsFollowTheirSources(t *testing.T) {
 	send("", next)
 
 	for file, code := range map[string]string{"send-key blocked": "AccessDenied", "send-key spools=shop": "AccessDenied", "other-key": "InvalidClientTokenId"} {
-		if _, err := r.keyFile.Reload(strings.NewReader(file), false); err != nil {
+		if _, err := r.keyFile.Reload(strings.NewReader(file)); err != nil {
 			t.Fatal(err)
 		}
 		body := `"QueueUrl":"/000000000000/q","MessageBody":"x"`
@@ -132,7 +132,7 @@ func TestSQSWithAnyKeyRejectsWebPages(t *testing.T) {
 
 func TestSQSFindsASpoolByItsAccount(t *testing.T) {
 	r := newSQSRig(t, withKeys(t))
-	if _, err := r.keyFile.Reload(strings.NewReader("all-key\nkey-of-two-spools spools=shop,team\nkey-of-default spools=default"), false); err != nil {
+	if _, err := r.keyFile.Reload(strings.NewReader("all-key\nkey-of-two-spools spools=shop,team\nkey-of-default spools=default")); err != nil {
 		t.Fatal(err)
 	}
 	as := func(key string) []string { return []string{"X-Amz-Security-Token", key} }
@@ -165,7 +165,7 @@ func TestSQSFindsASpoolByItsAccount(t *testing.T) {
 
 func TestSQSIgnoresAMadeUpAccount(t *testing.T) {
 	r := newSQSRig(t, withKeys(t))
-	if _, err := r.keyFile.Reload(strings.NewReader("all-key\nkey-of-the-shop-spool spools=shop"), false); err != nil {
+	if _, err := r.keyFile.Reload(strings.NewReader("all-key\nkey-of-the-shop-spool spools=shop")); err != nil {
 		t.Fatal(err)
 	}
 	wantStatus(t, do(r.Server, "PUT", "/v1/spools/shop", "", "Authorization", "Bearer all-key"), 201)

@@ -132,7 +132,7 @@ func (c *Config) forbids(u *url.URL) error {
 	if mayResolveToListed := !ip.IsValid() && len(c.Egress.networks) > 0; mayResolveToListed {
 		return nil
 	}
-	if err := c.Egress.check(ip.WithZone("")); !errors.Is(err, errLinkLocal) || !c.lenient() {
+	if err := c.Egress.check(ip.WithZone("")); !errors.Is(err, errLinkLocal) || !c.Open {
 		return err
 	}
 	return nil
@@ -164,32 +164,26 @@ func (t *stepTransport) check(address string) error {
 	if err == nil {
 		err = t.config.Egress.check(to.Addr().WithZone(""))
 	}
-	if errors.Is(err, errLinkLocal) && t.config.lenient() {
+	if errors.Is(err, errLinkLocal) && t.config.Open {
 		if _, known := t.warned.LoadOrStore(to, true); !known {
-			t.config.Logger.Warn("a channel calls a link-local address, which a new cluster would reject: list it in --channel-allow", "address", address)
+			t.config.Logger.Warn("a channel calls a link-local address, which only spoolraft dev allows: list it in --channel-allow", "address", address)
 		}
 		return nil
 	}
 	return err
 }
 
-// lenient reports whether the node only logs a warning when a channel violates a security rule, instead of
-// rejecting the configuration or request. A node is lenient in development, and in a cluster whose
-// stored channels may predate these rules ([Node.Upgraded]).
-func (c *Config) lenient() bool { return c.Open || c.Node.Upgraded() }
-
-// checkWrittenSecret rejects a configuration that contains a
-// secret itself, instead of a reference to an environment variable. It only logs a warning if the node
-// is lenient.
+// checkWrittenSecret rejects a configuration that contains a secret itself, instead of a reference to an
+// environment variable. With [Config.Open], it only logs a warning.
 func (h *Host) checkWrittenSecret(name string, config *channel.Config) error {
 	err := config.WrittenSecret()
 	if err == nil {
 		return nil
 	}
-	if !h.config.lenient() {
+	if !h.config.Open {
 		return err
 	}
-	h.config.Logger.Warn("a channel stores a literal secret, which a new cluster would reject", "channel", name, "error", err)
+	h.config.Logger.Warn("a channel stores a literal secret, which only spoolraft dev allows", "channel", name, "error", err)
 	return nil
 }
 
@@ -200,11 +194,11 @@ func (h *Host) OwnCall(mark string) bool {
 	if mark != markOf(h.config.Node.ClusterID()) {
 		return false
 	}
-	if !h.config.lenient() {
+	if !h.config.Open {
 		return true
 	}
 	h.ownCall.Do(func() {
-		h.config.Logger.Warn("a channel calls its own cluster, which a new cluster would reject: use an enqueue or channel_call step, or list this server in --channel-allow")
+		h.config.Logger.Warn("a channel calls its own cluster, which only spoolraft dev allows: use an enqueue or channel_call step, or list this server in --channel-allow")
 	})
 	return false
 }

@@ -54,12 +54,10 @@ func TestEgress(t *testing.T) {
 // clusterNode implements only the methods of Node that http steps use.
 type clusterNode struct {
 	Node
-	id       string
-	upgraded bool
+	id string
 }
 
 func (n clusterNode) ClusterID() string { return n.id }
-func (n clusterNode) Upgraded() bool    { return n.upgraded }
 
 // TestStepsCall checks which servers a channel's http step may call. It also checks when the step's
 // request includes [MarkHeader], by which a cluster recognizes requests from its own channels.
@@ -79,9 +77,12 @@ func TestStepsCall(t *testing.T) {
 		if err == nil {
 			answer.Body.Close()
 		}
-		for _, at := range []clusterNode{{id: "a"}, {id: "b"}, {id: "a", upgraded: true}} {
-			h := &Host{config: Config{Node: at, Logger: slog.New(slog.DiscardHandler)}}
-			if own := want.marked && at.id == "a" && !at.upgraded; h.OwnCall(mark) != own {
+		for _, at := range []struct {
+			id   string
+			open bool
+		}{{"a", false}, {"b", false}, {"a", true}} {
+			h := &Host{config: Config{Node: clusterNode{id: at.id}, Open: at.open, Logger: slog.New(slog.DiscardHandler)}}
+			if own := want.marked && at.id == "a" && !at.open; h.OwnCall(mark) != own {
 				t.Errorf("%q: at %+v it is the cluster's own call %v", list, at, !own)
 			}
 		}

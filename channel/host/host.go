@@ -35,9 +35,6 @@ type Node interface {
 	// Alone reports whether the cluster has no other member.
 	Alone() bool
 	ClusterID() string
-	// Upgraded reports whether the cluster was bootstrapped without a log version; see
-	// [fsm.Machine.Upgraded]. Such a cluster allows some configurations that others reject.
-	Upgraded() bool
 }
 
 // Config configures a [Host].

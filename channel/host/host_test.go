@@ -95,7 +95,6 @@ func (n *node) ConfirmPermit(context.Context) error { return nil }
 
 func (n *node) Alone() bool       { return n.alone.Load() }
 func (n *node) ClusterID() string { return "c" }
-func (n *node) Upgraded() bool    { return false }
 
 // remote is a fake Redis store for deduplication keys. The test can make it unreachable.
 type remote struct {
@@ -395,6 +394,24 @@ func TestNoConfigurationCrashesANode(t *testing.T) {
 		r.node.do(fsm.Command{Op: fsm.OpDeleteDocument, Kind: fsm.ChannelDocument, Name: name})
 	}
 	h.Close(t.Context()) // stop the loaded ingress
+}
+
+// Stored channels may predate the rule against literal secrets, which therefore applies only to changes.
+func TestAStoredChannelWithALiteralSecretStillRuns(t *testing.T) {
+	r := newRig(t, false)
+	document := "{" + strings.Replace(r.steps, `"url"`, `"headers": {"Authorization": "Bearer literal"}, "url"`, 1)
+	r.put(fsm.ChannelDocument, "old", document)
+	r.becomes("old", host.StateLoaded)
+	if err := r.deliver("old", "k"); err != nil || r.runs.Load() != 1 {
+		t.Errorf("the step ran %d times: %v", r.runs.Load(), err)
+	}
+	config, err := channel.Parse([]byte(document))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r.host.Check("old", config) == nil {
+		t.Error("a change may keep the literal secret")
+	}
 }
 
 func TestAChannelWaitsForTheSecretsOfItsSignature(t *testing.T) {

@@ -38,7 +38,7 @@ type Identity struct {
 	InitialMembers []member.ID `json:"founders,omitempty"` // the cluster's initial members; cleared once this node has bootstrapped
 	Bootstrapped   bool        `json:"bootstrapped,omitempty"`
 	Joining        bool        `json:"joining,omitempty"`   // the node has asked to join and is not a member yet
-	Strict         bool        `json:"strict,omitempty"`    // a directory without it allows more settings; see [MadeLenient]
+	Strict         bool        `json:"strict,omitempty"`    // only written: after a rollback, the previous release checks its settings less strictly without it
 	Private        bool        `json:"private,omitempty"`   // whether the node has only ever listened on loopback
 	Started        int64       `json:"started,omitempty"`   // the number that identifies the node's latest start, normally the time of that start in Unix milliseconds; see [Identity.start]
 	Starts         []int64     `json:"starts,omitempty"`    // the values of Started for the node's recent starts, oldest first
@@ -190,15 +190,6 @@ func (i *Identity) start(dir string, now time.Time) error {
 }
 
 func (i *Identity) MemberID() member.ID { return member.IDOf(i.NodeID, i.InstanceID) }
-
-// MadeLenient reports whether the identity in the data directory dir lacks [Identity.Strict]. A node that
-// runs on such a directory may keep using settings that are rejected for other directories.
-func MadeLenient(dir string) bool {
-	path := filepath.Join(dir, IdentityFile)
-	data, err := os.ReadFile(path)
-	id := new(Identity)
-	return err == nil && UnsealJSON(path, data, id) == nil && !id.Strict
-}
 
 // MayStayPrivate reports whether a node on dir can keep to loopback, because no earlier start has listened elsewhere.
 // It is also true of a directory that cannot be read, on which no node starts.

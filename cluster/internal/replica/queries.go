@@ -173,13 +173,6 @@ func (r *Replica) Position() (index, hash uint64, nowMs int64) {
 	return r.m.AppliedIndex(), r.m.Hash(), r.m.NowMs()
 }
 
-// Upgraded calls [fsm.Machine.Upgraded].
-func (r *Replica) Upgraded() bool {
-	r.mu.RLock()
-	defer r.mu.RUnlock()
-	return r.m.Upgraded()
-}
-
 // Ration returns two limits that apply while memory is critically low. count is how many messages the
 // command c may act on, and moves is how many messages of c's queue may be moved to its dead-letter queue
 // at once.

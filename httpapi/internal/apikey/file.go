@@ -2,7 +2,6 @@ package apikey
 
 import (
 	"bufio"
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -34,13 +33,9 @@ type File struct{ current atomic.Pointer[keySet] }
 // and a word that starts with # begins a comment. Errors give the line number and never quote the line.
 // After an error, the keys are unchanged.
 //
-// Some lines count as mistakes although they define a key. Reload accepts such a line if its key was
-// already loaded before this call, or if lenient is set. If lenient is set, Reload also skips lines that
-// cannot be a key, such as separators.
-//
-// The returned warning describes the first line that was accepted but may be a mistake, if there is one.
-func (f *File) Reload(text io.Reader, lenient bool) (warning string, err error) {
-	keys, before := make(keySet), f.current.Load()
+// The returned warning names the first key that is short enough to be guessed, if there is one.
+func (f *File) Reload(text io.Reader) (warning string, err error) {
+	keys := make(keySet)
 	lines := bufio.NewScanner(text)
 	number := 0
 	for lines.Scan() {
@@ -48,20 +43,16 @@ func (f *File) Reload(text io.Reader, lenient bool) (warning string, err error) 
 		l, err := parseKeyLine(lines.Text())
 		switch {
 		case err != nil:
-		case l.mistake != nil && !lenient && before.find(l.digest) == nil:
-			err = l.mistake
-		case l.key != nil && keys[l.digest] != nil:
-			err = errors.New("this key already appears on an earlier line")
-		}
-		if err != nil {
 			return "", fmt.Errorf("line %d: %w", number, err)
+		case l.key == nil:
+			continue
+		case keys[l.digest] != nil:
+			return "", fmt.Errorf("line %d: this key already appears on an earlier line", number)
 		}
-		if l.key != nil {
-			l.key.Permit = fsm.PermitOf(fsm.APIKeyDocument, l.digest.id(), 0)
-			keys[l.digest] = l.key
-		}
-		if d := l.warning(); d != "" && warning == "" {
-			warning = fmt.Sprintf("line %d: %s", number, d)
+		l.key.Permit = fsm.PermitOf(fsm.APIKeyDocument, l.digest.id(), 0)
+		keys[l.digest] = l.key
+		if len(l.text) < minKeyBytes && warning == "" {
+			warning = fmt.Sprintf("line %d: a key of %d characters can be guessed: create a longer one with spoolraft key create, or remove the line if it is not a key", number, len(l.text))
 		}
 	}
 	if err := lines.Err(); errors.Is(err, bufio.ErrTooLong) {
@@ -78,35 +69,18 @@ func (f *File) Reload(text io.Reader, lenient bool) (warning string, err error) 
 
 // keyLine is one parsed line of a key file.
 type keyLine struct {
-	text    string // the first word, which is the key or its digest
-	digest  Digest
-	key     *Key  // nil if the line defines no key
-	mistake error // set if the line is invalid, but a lenient reload tolerates it
-}
-
-// warning returns the reason why an accepted line may be a mistake, or "" if there is none.
-func (l *keyLine) warning() string {
-	switch {
-	case l.mistake != nil && l.key == nil:
-		return "the line is ignored, and will be an error once the file changes: " + l.mistake.Error()
-	case l.mistake != nil:
-		return "the line is accepted as a key for compatibility: " + l.mistake.Error()
-	case l.key != nil && len(l.text) < minKeyBytes:
-		return fmt.Sprintf("a key of %d characters can be guessed: create a longer one with spoolraft key create, or remove the line if it is not a key", len(l.text))
-	}
-	return ""
+	text   string // the first word, which is the key or its digest
+	digest Digest
+	key    *Key // nil if the line defines no key
 }
 
 // glued matches an option that follows punctuation instead of a space.
 var glued = regexp.MustCompile(`(?i)[,:;|](blocked$|(scopes|spools|name)=)`)
 
-// separator matches a line of punctuation, such as a row of dashes.
-var separator = regexp.MustCompile(`^[-=*_|:,;]+$`)
-
 // notAKey matches stray text that editors, spreadsheets and other file formats leave where a key is
 // expected. If a real key happens to match, the operator can write the key's digest instead.
 var notAKey = regexp.MustCompile(`(?i)` + strings.Join([]string{
-	separator.String(),
+	`^[-=*_|:,;]+$`,                      // a line of punctuation, such as a row of dashes
 	"^[][\"'`{}()<>]",                    // a quote, or the start of JSON, markup or a section
 	`^[\w.+/=-]+(:|[,;|][\w.+/=,;|-]*)$`, // a list item or columns, such as "keys:", "abc," or "abc;def"
 	glued.String(),
@@ -130,29 +104,25 @@ func parseKeyLine(line string) (l keyLine, err error) {
 	case len(l.text) > maxKeyBytes || !input.Printable(l.text):
 		return l, fmt.Errorf("a key must be 1 to %d printable ASCII characters without spaces", maxKeyBytes)
 	case option.MatchString(l.text):
-		l.mistake = errors.New("the line begins with an option instead of a key: if the previous line was wrapped, join the two; otherwise put the key first")
-		return l, nil
+		return l, errors.New("the line begins with an option instead of a key: if the previous line was wrapped, join the two; otherwise put the key first")
 	case notAKey.MatchString(l.text):
-		l.mistake = errors.New("the first word does not look like a key: write the key without quotes and separate its options with spaces; if it really is the key, write " + hashPrefix + " and its digest instead")
-		if separator.MatchString(l.text) {
-			return l, nil
-		}
+		return l, errors.New("the first word does not look like a key: write the key without quotes and separate its options with spaces; if it really is the key, write " + hashPrefix + " and its digest instead")
 	}
 	l.digest = DigestOf(l.text)
-	// Flag a key that looks like a digest. A digest must not serve as a key, because any client that may list
+	// Reject a key that looks like a digest. A digest must not serve as a key, because any client that may list
 	// the keys can read their digests.
 	if _, ok := ParseDigest(l.text); ok {
-		l.mistake = fmt.Errorf("64 hexadecimal digits could be either a key or its digest, which is not secret: write %s before a digest; if it really is the key, write %[1]s%x instead", hashPrefix, l.digest)
+		return l, fmt.Errorf("64 hexadecimal digits could be either a key or its digest, which is not secret: write %s before a digest; if it really is the key, write %[1]s%x instead", hashPrefix, l.digest)
 	}
 	if n := len(hashPrefix); len(l.text) >= n && strings.EqualFold(l.text[:n], hashPrefix) {
 		var ok bool
 		if l.digest, ok = ParseDigest(l.text[n:]); !ok {
-			return l, cmp.Or(l.mistake, errors.New(hashPrefix+" must be followed by the 64 hexadecimal digits of a key's digest"))
+			return l, errors.New(hashPrefix + " must be followed by the 64 hexadecimal digits of a key's digest")
 		}
 	}
 	l.key, err = parseKeyOptions(words[1:])
 	if err == nil && glued.MatchString(l.key.Label) {
-		l.mistake = errors.New("name= is followed by another option: put a space between them")
+		return l, errors.New("name= is followed by another option: put a space between them")
 	}
 	return l, err
 }

@@ -7,7 +7,7 @@ import (
 
 func parse(text string) (keySet, error) {
 	var f File
-	if _, err := f.Reload(strings.NewReader(text), false); err != nil {
+	if _, err := f.Reload(strings.NewReader(text)); err != nil {
 		return nil, err
 	}
 	return *f.current.Load(), nil
@@ -103,32 +103,24 @@ func TestValidFiles(t *testing.T) {
 	}
 }
 
-// TestReload checks that a failed reload leaves the keys unchanged. It also checks a line that looks like
-// a mistake, such as a digest without its "sha256:" prefix. Reload rejects such a line unless its argument
-// "lenient" is true. Once the line is loaded as a key, later reloads must accept it even if "lenient" is
-// false.
+// TestReload checks that a failed reload leaves the keys unchanged, and that a short key gets a warning.
 func TestReload(t *testing.T) {
-	const long, digits, other = "a-key-nobody-guesses\n", someDigest + "\n", "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef" + "\n"
+	const long = "a-key-nobody-guesses\n"
 	keys := new(File)
 	for _, step := range []struct {
 		text        string
-		lenient     bool
 		ok, warning bool
 		keys        int
 	}{
-		{long, false, true, false, 1},
-		{long + "what now", false, false, false, 1},
-		{long + "scopes=send\n", false, false, false, 1},
-		{long + digits, false, false, false, 1},
-		{long + digits, true, true, true, 2},
-		{long + digits + "sha256:" + someDigest, false, true, true, 3},
-		{long + digits + other, false, false, false, 3},
-		{long + "scopes=send\n-----\n", true, true, true, 1},
-		{long + "(key-with-punctuation name=ops,scopes=send\nshop,key,that,looks,like,columns", true, true, true, 3},
-		{long + "(key-with-punctuation", false, true, true, 2},
-		{"# a comment that an editor\nwrapped\n", false, true, true, 1},
+		{long, true, false, 1},
+		{long + "what now", false, false, 1},
+		{long + "scopes=send\n", false, false, 1},
+		{long + "-----\n", false, false, 1},
+		{long + "sha256:" + DigestOf(someDigest).id(), true, false, 2},
+		{long + someDigest, false, false, 2}, // A restart would reject this line, although its key is loaded.
+		{"# a comment that an editor\nwrapped\n", true, true, 1},
 	} {
-		warning, err := keys.Reload(strings.NewReader(step.text), step.lenient)
+		warning, err := keys.Reload(strings.NewReader(step.text))
 		if (err == nil) != step.ok || (warning != "") != step.warning || len(*keys.current.Load()) != step.keys || strings.Contains(warning, someDigest) {
 			t.Errorf("%q: %v, %q, %d keys", step.text, err, warning, len(*keys.current.Load()))
 		}

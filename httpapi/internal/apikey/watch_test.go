@@ -20,7 +20,7 @@ func TestWatchersWakeOnlyIfTheirKeyLosesAPermission(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			file := new(File)
 			load := func(text string) {
-				if _, err := file.Reload(strings.NewReader(text), false); err != nil {
+				if _, err := file.Reload(strings.NewReader(text)); err != nil {
 					t.Fatal(err)
 				}
 			}

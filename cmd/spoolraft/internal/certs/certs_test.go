@@ -16,7 +16,7 @@ func TestMakeDev(t *testing.T) {
 		t.Fatal(err)
 	}
 	n1 := New(filepath.Join(dir, "n1"), "n1")
-	if _, err := n1.Reload(false); err != nil {
+	if err := n1.Reload(); err != nil {
 		t.Fatal(err)
 	}
 	first, keys := n1.Certificate().Leaf, n1.Authorities()
@@ -31,7 +31,7 @@ func TestMakeDev(t *testing.T) {
 	if err := MakeDev(dir, []string{"n1"}, hosts); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := n1.Reload(false); err != nil {
+	if err := n1.Reload(); err != nil {
 		t.Fatal(err)
 	}
 	second := n1.Certificate().Leaf
@@ -47,7 +47,7 @@ func TestMakeDev(t *testing.T) {
 		if err := os.WriteFile(path, good[:len(good)/2], 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := n1.Reload(true); err == nil || !n1.Certificate().Leaf.Equal(second) {
+		if err := n1.Reload(); err == nil || !n1.Certificate().Leaf.Equal(second) {
 			t.Errorf("half of %s was taken", name)
 		}
 		if err := os.WriteFile(path, good, 0o600); err != nil {

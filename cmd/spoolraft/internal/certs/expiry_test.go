@@ -58,7 +58,7 @@ func TestExpiryOfTheChain(t *testing.T) {
 		}
 		for _, node := range nodes {
 			identity := New(dir, node)
-			if _, err := identity.Reload(false); err != nil {
+			if err := identity.Reload(); err != nil {
 				t.Fatalf("%s: %v", name, err)
 			}
 			if got := identity.FirstToExpire().NotAfter.Sub(now) / (24 * time.Hour); int(got) != test.days {

@@ -36,7 +36,6 @@ type identity struct {
 	truncated     bool           // whether tls.crt has a certificate that cannot be parsed
 	authorities   *x509.CertPool // the trusted CAs; nil for the HTTP API's certificate, which clients verify with their own CAs
 	unread        error          // set if some certificates in the CA file could not be parsed
-	unfit         bool           // whether the certificate would fail verification
 }
 
 // New returns an Identity for a directory. Call Reload before you use it. If node is set, the
@@ -55,29 +54,22 @@ func (i *Identity) Files() []string {
 	return []string{filepath.Join(i.dir, CertificateFile), filepath.Join(i.keyDir, KeyFile), filepath.Join(i.dir, AuthorityFile)}
 }
 
-// Reload reads the files again. If a file is invalid, Reload returns an error and keeps the previous
-// certificate. It may still take the new CAs.
-//
-// Reload normally also rejects a certificate that would fail verification. It accepts such a certificate
-// with a warning if lenient is set, or if the previous certificate had failed verification too.
-func (i *Identity) Reload(lenient bool) (warning string, err error) {
+// Reload reads the files again. If a file is invalid or the certificate would fail verification, Reload returns
+// an error and keeps the previous certificate. It may still take the new CAs.
+func (i *Identity) Reload() error {
 	next, err := i.read()
 	if err != nil {
 		i.reloadAuthorities()
-		return "", fmt.Errorf("the certificate in %s cannot be used: %w", i.dir, err)
+		return fmt.Errorf("the certificate in %s cannot be used: %w", i.dir, err)
 	}
 	if err := next.check(i.node); err != nil {
-		err = fmt.Errorf("the certificate in %s would fail verification: %w", i.dir, err)
-		if before := i.now.Load(); !lenient && (before == nil || !before.unfit) {
-			return "", err
-		}
-		next.unfit, warning = true, err.Error()
+		return fmt.Errorf("the certificate in %s would fail verification: %w", i.dir, err)
 	}
 	if before := i.now.Load(); before != nil && !before.hasBrokenChain() && next.hasBrokenChain() {
-		return "", fmt.Errorf("the certificate in %s cannot be used: an intermediate in %s is incomplete or has expired", i.dir, CertificateFile)
+		return fmt.Errorf("the certificate in %s cannot be used: an intermediate in %s is incomplete or has expired", i.dir, CertificateFile)
 	}
 	i.now.Store(next)
-	return warning, nil
+	return nil
 }
 
 // reloadAuthorities trusts the CAs on disk if they accept the current certificate. A pod gets a new key only when it

@@ -49,9 +49,7 @@ func newAuthority(t *testing.T) *Authority {
 	return ca
 }
 
-// A strict Reload rejects a certificate that would fail verification, gives the reason, and keeps the
-// previous certificate. A lenient load at startup, Reload(true), accepts such an unfit certificate with a
-// warning. Once it has been accepted in this way, later strict reloads accept it too.
+// Reload rejects a certificate that would fail verification, gives the reason, and keeps the previous certificate.
 func TestUnfitCertificates(t *testing.T) {
 	ca, stranger := newAuthority(t), newAuthority(t)
 	for name, test := range map[string]struct {
@@ -73,21 +71,17 @@ func TestUnfitCertificates(t *testing.T) {
 			for node, want := range map[string]string{"n1": test.peer, "": test.clients} {
 				issueFor(t, ca, dir, func(*x509.Certificate) {})
 				i := New(dir, node)
-				if _, err := i.Reload(false); err != nil {
+				if err := i.Reload(); err != nil {
 					t.Fatal(err)
 				}
 				before := i.Certificate()
 				issueFor(t, test.by, dir, test.differ)
-				_, err := i.Reload(false)
+				err := i.Reload()
 				if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) || (i.Certificate() == before) != (want != "") {
 					t.Errorf("for node %q: %v, want %q", node, err, want)
 				}
-				i = New(dir, node)
-				for _, lenient := range []bool{true, false} { // The first Reload stands for a node's startup, and the second for a certificate renewal.
-					warning, err := i.Reload(lenient)
-					if err != nil || (warning == "") != (want == "") {
-						t.Errorf("for node %q: %q, %v", node, warning, err)
-					}
+				if err := New(dir, node).Reload(); (err == nil) != (want == "") {
+					t.Errorf("at the start of node %q: %v, want %q", node, err, want)
 				}
 			}
 		})
@@ -112,11 +106,11 @@ func TestConcatenatedCAFiles(t *testing.T) {
 		dir := t.TempDir()
 		write(t, dir, AuthorityFile, []byte(test.file))
 		issueFor(t, ca, dir, func(*x509.Certificate) {})
-		if _, err := New(dir, "n1").Reload(false); (err == nil) != test.ok {
+		if err := New(dir, "n1").Reload(); (err == nil) != test.ok {
 			t.Errorf("%s: %v", name, err)
 		}
 		issueFor(t, next, dir, func(*x509.Certificate) {})
-		if _, err := New(dir, "n1").Reload(false); (err == nil) != test.ok {
+		if err := New(dir, "n1").Reload(); (err == nil) != test.ok {
 			t.Errorf("%s, by the second: %v", name, err)
 		}
 	}
@@ -131,14 +125,14 @@ func TestNewCAsAreTrustedWithoutTheNewKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	identity := NewApart(dir, keyDir, "n1")
-	if _, err := identity.Reload(false); err != nil {
+	if err := identity.Reload(); err != nil {
 		t.Fatal(err)
 	}
 	issueFor(t, next, dir, func(*x509.Certificate) {})
 	// The second file would make the node reject the peers that have not restarted either.
 	for _, trusted := range [][]byte{slices.Concat(next.Trusted, old.Trusted), next.Trusted} {
 		write(t, dir, AuthorityFile, trusted)
-		if _, err := identity.Reload(false); err == nil || !identity.Authorities().Equal(poolOf(old.certificate, next.certificate)) {
+		if err := identity.Reload(); err == nil || !identity.Authorities().Equal(poolOf(old.certificate, next.certificate)) {
 			t.Errorf("the node does not trust both CAs, or does not report its key: %v", err)
 		}
 	}

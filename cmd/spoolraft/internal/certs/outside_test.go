@@ -86,14 +86,14 @@ func TestABrokenChainDoesNotReplaceAWholeOne(t *testing.T) {
 		"expired":   func([]byte) { mustIssue(t, signedAs(t, "middle", -time.Minute, root), dir) },
 	} {
 		whole, running := mustIssue(t, signedAs(t, "middle", year, root), dir), New(dir, "")
-		if _, err := running.Reload(false); err != nil {
+		if err := running.Reload(); err != nil {
 			t.Fatal(err)
 		}
 		damage(whole.PEM())
-		if _, err := running.Reload(false); err == nil {
+		if err := running.Reload(); err == nil {
 			t.Errorf("%s: the chain was loaded", name)
 		}
-		if _, err := New(dir, "").Reload(false); err != nil {
+		if err := New(dir, "").Reload(); err != nil {
 			t.Errorf("%s: the node cannot start: %v", name, err)
 		}
 	}

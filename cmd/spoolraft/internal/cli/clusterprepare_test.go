@@ -97,7 +97,7 @@ func TestPrepareNeverReplacesASecret(t *testing.T) {
 		t.Errorf("the added node has the configuration\n%s", config)
 	}
 	renewed := certs.New("prod/nodes/n2", "n2")
-	if _, err := renewed.Reload(false); err != nil {
+	if err := renewed.Reload(); err != nil {
 		t.Fatal(err)
 	}
 	if got := renewed.Certificate().Leaf.DNSNames; !slices.Equal(got, []string{"n2", "n2.internal", "queue.internal"}) {
@@ -219,7 +219,7 @@ func TestNodesAcceptEachOtherWhileTheCAChanges(t *testing.T) {
 	after := func(line string) *certs.Identity {
 		prepares(t, line, exit.Done, "")
 		id := certs.New("prod/nodes/n1", "n1")
-		if _, err := id.Reload(false); err != nil {
+		if err := id.Reload(); err != nil {
 			t.Fatal(err)
 		}
 		return id
@@ -249,7 +249,7 @@ func TestNodesAcceptEachOtherWhileTheCAChanges(t *testing.T) {
 	if len(keys) != 6 {
 		t.Errorf("there were %d different keys, want 6", len(keys))
 	}
-	if _, err := certs.New("prod/nodes/n1/api", "n1").Reload(false); err == nil {
+	if err := certs.New("prod/nodes/n1/api", "n1").Reload(); err == nil {
 		t.Error("the certificate for clients is also a peer's")
 	}
 }

@@ -261,7 +261,7 @@ func (r Request) certify(dir string, n Node, result Result, ca *certs.Authority)
 			return err
 		}
 		// If the operator supplied the CA, its constraints may make every node reject the certificate.
-		if _, err := certs.New(c.dir, c.node).Reload(false); err != nil {
+		if err := certs.New(c.dir, c.node).Reload(); err != nil {
 			return err
 		}
 	}

@@ -36,7 +36,7 @@ func TestFileStatus(t *testing.T) {
 	var nodes []*fileStatus
 	for _, node := range []string{"n1", "n2", "n3"} {
 		config := Config{settings.Config{NodeID: node, Security: settings.Security{Keys: write(node, flagKeys, keys), SQSKeys: write(node, flagSQSKeys, master("a")+master("b"))}}}
-		secrets, err := config.openSecrets(false)
+		secrets, err := config.openSecrets()
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -43,7 +43,7 @@ func (f *secretFile) reloadIfChanged(logger *slog.Logger) {
 	if !changed && f.failed == nil {
 		return
 	}
-	warning, err := f.reload(false)
+	warning, err := f.reload()
 	f.seen, f.failed = now, err
 	switch {
 	case err == nil:

@@ -30,7 +30,6 @@ type secrets struct {
 	// The map's key is the name of the flag that specifies the file.
 	fingerprints map[string]string
 
-	lenient  bool     // whether the initial load tolerates some problems, as the data directory demands; see [storage.MadeLenient]
 	warnings []string // problems that the initial load tolerated, to be logged
 }
 
@@ -44,8 +43,8 @@ type secretFile struct {
 }
 
 // reloader loads the current contents of its files. If it accepts the files in spite of a problem, it
-// returns a warning for the log. If lenient is true, it warns of some problems instead of rejecting the files.
-type reloader func(lenient bool) (warning string, err error)
+// returns a warning for the log.
+type reloader func() (warning string, err error)
 
 // add calls reload to load the files at paths, and registers the files to be reloaded when they change. It
 // hashes the files before it loads them, so that the next check for changes also notices a change made
@@ -54,7 +53,7 @@ func (s *secrets) add(flag string, reload reloader, paths ...string) error {
 	f := &secretFile{flag: flag, paths: paths, reload: reload}
 	f.seen = f.digest()
 	s.files = append(s.files, f)
-	warning, err := reload(s.lenient)
+	warning, err := reload()
 	if warning != "" {
 		s.warnings = append(s.warnings, warning)
 	}
@@ -62,8 +61,8 @@ func (s *secrets) add(flag string, reload reloader, paths ...string) error {
 }
 
 // openSecrets loads all configured key and certificate files.
-func (c *Config) openSecrets(lenient bool) (*secrets, error) {
-	s := &secrets{lenient: lenient, fingerprints: map[string]string{flagKeys: noKeys, flagGossipKeys: noKeys}}
+func (c *Config) openSecrets() (*secrets, error) {
+	s := &secrets{fingerprints: map[string]string{flagKeys: noKeys, flagGossipKeys: noKeys}}
 	if c.SQS.Listen != "" {
 		s.fingerprints[flagSQSKeys] = noKeys
 	}
@@ -75,13 +74,13 @@ func (c *Config) openSecrets(lenient bool) (*secrets, error) {
 	}
 	if c.TLS != "" {
 		s.api = c.identityIn(c.TLS, "")
-		if err := s.add("tls", s.api.Reload, s.api.Files()...); err != nil {
+		if err := s.add("tls", certificateFiles(s.api), s.api.Files()...); err != nil {
 			return nil, fmt.Errorf("--tls: %w", err)
 		}
 	}
 	if c.PeerTLS != "" {
 		s.peers = c.identityIn(c.PeerTLS, c.NodeID)
-		if err := s.add("peer-tls", s.peers.Reload, s.peers.Files()...); err != nil {
+		if err := s.add("peer-tls", certificateFiles(s.peers), s.peers.Files()...); err != nil {
 			return nil, fmt.Errorf("--peer-tls: %w", err)
 		}
 	}
@@ -108,14 +107,19 @@ func (c *Config) identityIn(dir, node string) *certs.Identity {
 	return certs.New(dir, node)
 }
 
+// certificateFiles returns a reloader for the files of a TLS identity.
+func certificateFiles(i *certs.Identity) reloader {
+	return func() (warning string, err error) { return "", i.Reload() }
+}
+
 // keyFile returns a reloader that replaces the API keys with those in a file.
 func (s *secrets) keyFile(path string) reloader {
-	return func(lenient bool) (warning string, err error) {
+	return func() (warning string, err error) {
 		text, err := textfile.ReadASCII(path)
 		if err != nil {
 			return "", fmt.Errorf("cannot read the key file: %w", err)
 		}
-		if warning, err = s.keys.Reload(bytes.NewReader(text), lenient); err != nil {
+		if warning, err = s.keys.Reload(bytes.NewReader(text)); err != nil {
 			return "", fmt.Errorf("key file %s: %w", path, err)
 		}
 		s.fingerprints[flagKeys] = shorten(s.keys.Fingerprint())
@@ -136,7 +140,7 @@ func (g *gossipKeys) replace(keys [][]byte) { g.now.Store(&keys) }
 // masterKeyFile returns a reloader that parses the keys in the file at path and passes them to the
 // "replace" callback.
 func (s *secrets) masterKeyFile(flag, path string, replace func([][]byte)) reloader {
-	return func(bool) (warning string, err error) {
+	return func() (warning string, err error) {
 		data, err := textfile.ReadASCII(path)
 		if err != nil {
 			return "", err

@@ -11,7 +11,6 @@ import (
 
 	"github.com/spoolraft/spoolraft/cluster"
 	"github.com/spoolraft/spoolraft/cluster/discovery"
-	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/cli"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/settings"
@@ -97,7 +96,7 @@ func serve(ctx context.Context, config Config, stderr io.Writer) error {
 	if err != nil {
 		return err
 	}
-	secrets, err := config.openSecrets(storage.MadeLenient(config.Data))
+	secrets, err := config.openSecrets()
 	if err != nil {
 		return settings.Errorf("%v", err)
 	}
@@ -110,9 +109,6 @@ func serve(ctx context.Context, config Config, stderr io.Writer) error {
 	}
 	if most := api.MaxConnections; most < config.MaxConnections {
 		logger.Info("lowered the connection limit below --max-connections to fit the memory budget or the open file limit", "connections", most)
-	}
-	if config.Ignored != "" {
-		logger.Warn("the configuration file has settings after a --- line, which are ignored: remove the --- line", "file", config.Ignored)
 	}
 	if config.UnusedData != "" {
 		logger.Warn("the data directory in the configuration file is not used, because a flag or a variable names another one", "unused", config.UnusedData, "used", config.Data)

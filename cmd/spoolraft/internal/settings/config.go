@@ -17,7 +17,6 @@ import (
 	"github.com/spoolraft/spoolraft/channel/host"
 	"github.com/spoolraft/spoolraft/cluster"
 	"github.com/spoolraft/spoolraft/cluster/member"
-	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/textfile"
 	"github.com/spoolraft/spoolraft/fsm"
@@ -54,8 +53,6 @@ type Config struct {
 
 	// [Config.Resolve] sets the remaining fields.
 	Private    bool             // whether to listen for peers on loopback only; see [cluster.Config.Private]
-	Ignored    string           // the path of the configuration file, if it has settings after a "---" line, which are ignored
-	ignoredAt  string           // the first ignored setting
 	UnusedData string           // the file's data directory, if a flag or a variable names another one
 	Proxies    *httpapi.Proxies // TrustedProxies, parsed
 	Emptied    []string         // security settings that were given an empty value
@@ -140,7 +137,7 @@ func (c *Config) Resolve(f *pflag.FlagSet) error {
 	if err := c.fromFile(f); err != nil {
 		return err
 	}
-	return c.complete(f, storage.MadeLenient(c.Data))
+	return c.complete(f)
 }
 
 // FromFiles returns the configuration of a node whose configuration file has the settings of all these files.
@@ -153,7 +150,7 @@ func FromFiles(files ...textfile.Text) (*Config, error) {
 			return nil, err
 		}
 	}
-	return c, c.complete(f, false)
+	return c, c.complete(f)
 }
 
 // WithoutFlags returns the settings from the environment and the configuration file. It ignores
@@ -173,12 +170,9 @@ func newConfig() (*Config, *pflag.FlagSet) {
 }
 
 // complete validates the settings that f has set, and applies the defaults that depend on them.
-func (c *Config) complete(f *pflag.FlagSet, lenient bool) error {
+func (c *Config) complete(f *pflag.FlagSet) error {
 	if err := c.check(); err != nil {
 		return err
-	}
-	if c.Ignored != "" && !lenient {
-		return Errorf("%s has settings after a --- line, which would be ignored (%s): remove the --- line", c.Ignored, c.ignoredAt)
 	}
 	c.Misspelt = misspelt(f)
 	for _, name := range []string{"tls", "peer-tls", "gossip-keys"} {
@@ -242,16 +236,14 @@ func (c *Config) fromFile(f *pflag.FlagSet) error {
 func (c *Config) fromText(f *pflag.FlagSet, text textfile.Text) error {
 	path := text.File
 	documents, err := text.Settings()
-	switch {
-	case len(documents) == 0 && err != nil:
+	if err != nil {
 		return invalidError{err.Error()}
-	case len(documents) == 0:
+	}
+	if len(documents) == 0 {
 		return nil
-	case err != nil:
-		c.Ignored, c.ignoredAt = path, err.Error()
 	}
 	if later := slices.Concat(documents[1:]...); len(later) > 0 {
-		c.Ignored, c.ignoredAt = path, fmt.Sprintf("%s on line %d", later[0].Name, later[0].Line)
+		return Errorf("%s has settings after a --- line, which would be ignored (%s on line %d): remove the --- line", path, later[0].Name, later[0].Line)
 	}
 	for _, setting := range documents[0] {
 		if setting.Name == "data" && f.Changed("data") && setting.Value.Value != c.Data {

@@ -72,19 +72,15 @@ log-level: warn
 	}
 }
 
-// A second YAML document in the configuration file keeps a new node from starting. A node that the first
-// release created still starts, because that release ignored the document.
 func TestSecondDocument(t *testing.T) {
-	dir := t.TempDir()
-	path := filepath.Join(dir, "config.yaml")
-	for name, text := range map[string]string{path: "node-id: n1\n---\nnotes: mine\n", filepath.Join(dir, "node.json"): `{"format": 2, "nodeId": "n1", "instanceId": "a"}`} {
-		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+	path := filepath.Join(t.TempDir(), "config.yaml")
+	for second, want := range map[string]string{"notes: mine\n": "notes on line 3", "notes: [\n": "config.yaml", "": ""} {
+		if err := os.WriteFile(path, []byte("node-id: n1\n---\n"+second), 0o600); err != nil {
 			t.Fatal(err)
 		}
-	}
-	for data, ok := range map[string]bool{dir: true, filepath.Join(dir, "new"): false} {
-		if c, err := resolve(t, "--config", path, "--data", data, "--insecure-any-key"); (err == nil) != ok || c.Ignored != path {
-			t.Errorf("with the data in %s: %v", data, err)
+		_, err := resolve(t, "--config", path, "--data", t.TempDir(), "--insecure-any-key")
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("with %q: got %v, want %q", second, err, want)
 		}
 	}
 }

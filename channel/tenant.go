@@ -19,18 +19,6 @@ func isNameHeader(s string) bool {
 	return isFieldName(s) && !slices.Contains(neverForwarded, name) && !isSignatureHeader(name) && !strings.HasPrefix(name, "Spooler-")
 }
 
-// Needs returns the log version that a cluster must have adopted to run the channel, or 0 if any will do.
-func (c *Config) Needs() fsm.Version {
-	namesBoth := func(s Step) bool {
-		namesTenant := s.Enqueue != nil && (s.Enqueue.TenantHeader != "" || s.Enqueue.TenantMember != "")
-		return namesTenant && c.namesGroup(s.Enqueue)
-	}
-	if slices.ContainsFunc(c.Steps, namesBoth) {
-		return fsm.TenantGroups
-	}
-	return 0
-}
-
 // TenantHeaders returns the canonical names of the headers that the enqueue steps take tenants from.
 func (c *Config) TenantHeaders() (names []string) {
 	for _, step := range c.Steps {

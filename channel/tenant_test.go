@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/channel"
-	"github.com/spoolraft/spoolraft/fsm"
 )
 
 func enqueueFor(source string) string {
@@ -65,9 +64,6 @@ func TestAChannelGivesAMessageATenantAndAGroup(t *testing.T) {
 		r.ok(&channel.Delivery{Body: []byte(test.body), Record: test.record})
 		if e := r.queued[0].Envelope; e.Tenant() != test.tenant || e.Group() != test.group {
 			t.Errorf("%+v: the message has the tenant %q and the group %q", test, e.Tenant(), e.Group())
-		}
-		if c, _ := channel.Parse([]byte("{" + test.config + "}")); c.Needs() != fsm.TenantGroups {
-			t.Errorf("%s would not wait for the upgrade", test.config)
 		}
 	}
 }

@@ -138,7 +138,7 @@ func settleBatch(c *request) *problem {
 		command.HasDelay, command.Reason = item.HasDelay && item.Op == fsm.OpNack, item.Reason
 		command.HasLease, command.LeaseSeconds = item.LeaseSeconds > 0, item.LeaseSeconds
 		command.Repeatable = c.query.repeatable && item.Op != fsm.OpRenew
-		command.KeepPlace = item.Op == fsm.OpRelease && c.keepsPlaces()
+		command.KeepPlace = item.Op == fsm.OpRelease && c.prefers(preferPlace)
 	}
 	c.traceQueueOfAll(b.commands)
 	// LeaseExpiresAtMs is set only in the result of a renewal, and is 0 for other operations.

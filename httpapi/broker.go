@@ -67,9 +67,7 @@ type Broker interface {
 	// SpoolState returns fsm.CodeOK, or the reason why a spool cannot be used. fsm.CodeOK may be stale, but
 	// any other code is up to date.
 	SpoolState(spool string) fsm.Code
-	// Rules returns the log version that the cluster has adopted, as far as this node knows.
-	Rules() fsm.Version
-	// Ticket returns a ticket from this node's own state. It reports false before the log version [fsm.Calls].
+	// Ticket returns a ticket from this node's own state. It reports false until the node has replayed enough of its log.
 	Ticket() (fsm.Ticket, bool)
 	// Ready returns nil if a leader is known and this node has caught up. Otherwise the error
 	// explains why in plain words, and contains no addresses.

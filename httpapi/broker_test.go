@@ -13,7 +13,6 @@ import (
 // soleNode has the methods of a [Broker] that need no state if the cluster has a single node.
 type soleNode struct{}
 
-func (soleNode) Rules() fsm.Version                                        { return fsm.LastVersion }
 func (soleNode) Leads() bool                                               { return true }
 func (soleNode) ConfirmPermit(context.Context) error                       { return nil }
 func (soleNode) Uninformed(context.Context) []string                       { return nil }

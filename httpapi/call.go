@@ -47,23 +47,21 @@ func (k *namedCall) mark(command *fsm.Command, index int) {
 	}
 }
 
-// issueTicket adds a ticket to the response, and reports whether the cluster has any.
-func (c *request) issueTicket() bool {
-	ticket, ok := c.s.broker.Ticket()
-	if ok {
+// issueTicket adds a ticket to the response, if this node has one.
+func (c *request) issueTicket() {
+	if ticket, ok := c.s.broker.Ticket(); ok {
 		c.set(headerTicket, strconv.FormatUint(ticket.Cluster^c.ticketMask(), 16)+"-"+strconv.FormatUint(ticket.Calls, 16))
 	}
-	return ok
 }
 
 // awaitTicket keeps a node that has just started from denying a ticket only because it has not replayed its log. It fails
 // only without a leader, when a send would fail too. A node that stays behind can still forward sends, so it waits briefly.
 func (c *request) awaitTicket() *problem {
-	mayBeBehind := func() bool {
+	isBehind := func() bool {
 		_, ok := c.s.broker.Ticket()
-		return !ok && c.s.broker.Ready() != nil
+		return !ok
 	}
-	if !mayBeBehind() {
+	if !isBehind() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(c.r.Context(), brokerTimeout)
@@ -71,7 +69,7 @@ func (c *request) awaitTicket() *problem {
 	if _, err := c.s.broker.Read(ctx, fsm.Query{Kind: fsm.QueryDocument, Document: fsm.ChannelDocument}); err != nil {
 		return unreadable(err)
 	}
-	for began := time.Now(); mayBeBehind() && time.Since(began) < replayWait; {
+	for began := time.Now(); isBehind() && time.Since(began) < replayWait; {
 		time.Sleep(replayPoll)
 	}
 	return nil
@@ -98,13 +96,10 @@ func (c *request) readCall(messages int) (namedCall, *problem) {
 	case !given:
 		return namedCall{}, nil
 	}
-	hasTickets := c.issueTicket()
+	c.issueTicket()
 	fields, err := parseCall(text, messages)
 	if err != nil {
 		return namedCall{}, badRequest("The header %s is invalid: %v", headerCall, err)
-	}
-	if !hasTickets && c.s.broker.Ready() == nil { // A node that is behind leaves the decision to the cluster.
-		return namedCall{}, problemCallForgotten
 	}
 	id := fsm.FingerprintOf(c.spool + "/" + c.queue + "/" + c.topic + "/" + fields.id)
 	fields.ticket.Cluster ^= c.ticketMask()

@@ -115,21 +115,6 @@ func TestCallsBelongToTheirAPIKeyAndDestination(t *testing.T) {
 }
 
 // ticketlessBroker is a cluster that has not adopted the log version [fsm.Calls].
-type ticketlessBroker struct{ *localBroker }
-
-func (ticketlessBroker) Ticket() (fsm.Ticket, bool) { return fsm.Ticket{}, false }
-
-func TestAHeldUpgradeProtectsNoCall(t *testing.T) {
-	_, b := newSubscribedServer(t, "")
-	s := newTestServer(t, ticketlessBroker{b})
-	refused := do(s, "POST", testQueue+"/send", "", headerCall, "ticket=1-0; id=a")
-	wantProblem(t, refused, 409, "call_forgotten")
-	if ticket := do(s, "GET", "/v1/features", "").Header().Get(headerTicket) + refused.Header().Get(headerTicket); ticket != "" {
-		t.Errorf("the node issued the ticket %s", ticket)
-	}
-	wantStatus(t, do(s, "POST", testQueue+"/send", ""), 201)
-}
-
 // restartedBroker is a node that has replayed its log at a certain time.
 type restartedBroker struct {
 	*localBroker

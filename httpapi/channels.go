@@ -102,11 +102,11 @@ func (c *request) readDocumentName() *problem {
 }
 
 // checkDocument validates the channel or connector configuration in the request body, and returns it as
-// compact JSON, with the log version that it needs.
-func (c *request) checkDocument() (text string, needs fsm.Version, p *problem) {
+// compact JSON.
+func (c *request) checkDocument() (string, *problem) {
 	body := input.TrimByteOrderMark(c.payload)
 	if !utf8.ValidString(body) {
-		return "", 0, problemOfInput(input.NotJSON(body))
+		return "", problemOfInput(input.NotJSON(body))
 	}
 	var err error
 	if c.op.documentKind == fsm.ConnectorDocument {
@@ -122,29 +122,28 @@ func (c *request) checkDocument() (text string, needs fsm.Version, p *problem) {
 			err = &channel.ConfigError{Path: "$.deduplication.header", What: "must not start with " + headerPrefix + ", which is reserved for the queue API"}
 		}
 		if err == nil {
-			needs = config.Needs()
 			err = c.s.channels.Check(c.document, config)
 		}
 	}
 	if wrong, ok := errors.AsType[*channel.ConfigError](err); ok {
-		return "", 0, problemInvalidConfig(wrong)
+		return "", problemInvalidConfig(wrong)
 	}
 	if errors.Is(err, fsm.ErrNotApplied) || errors.Is(err, fsm.ErrClosed) {
-		return "", 0, unavailable(err)
+		return "", unavailable(err)
 	}
 	var b bytes.Buffer
 	if json.Compact(&b, []byte(body)) != nil {
-		return "", 0, problemOfInput(input.NotJSON(body))
+		return "", problemOfInput(input.NotJSON(body))
 	}
-	return b.String(), needs, nil
+	return b.String(), nil
 }
 
 func putDocument(c *request) *problem {
-	text, needs, p := c.checkDocument()
+	text, p := c.checkDocument()
 	if p != nil {
 		return p
 	}
-	result, p := c.do(&fsm.Command{Op: fsm.OpPutDocument, Kind: c.op.documentKind, Name: c.document, Payload: text, Since: needs})
+	result, p := c.do(&fsm.Command{Op: fsm.OpPutDocument, Kind: c.op.documentKind, Name: c.document, Payload: text})
 	if p != nil {
 		return p
 	}

@@ -1,19 +1,14 @@
 package httpapi
 
-import (
-	"net/http"
-	"slices"
-
-	"github.com/spoolraft/spoolraft/fsm"
-)
+import "net/http"
 
 type featuresJSON struct {
 	Features []string `json:"features"`
 }
 
-// baseFeatures lists what every cluster has.
-var baseFeatures = []string{
-	"delivery", "expiry", "topics", "tenants", "schedules", "trail", "coalescing", "sparing", "deliveryTimes", "priorities", "runNow",
+// features lists what every cluster has. Clients look for these names, so none may be removed.
+var features = []string{
+	"delivery", "expiry", "topics", "tenants", "schedules", "trail", "coalescing", "sparing", "deliveryTimes", "priorities", "runNow", "noRetention",
 }
 
 func listFeatures(c *request) *problem {
@@ -24,10 +19,6 @@ func listFeatures(c *request) *problem {
 		if p := c.awaitTicket(); p != nil {
 			return p
 		}
-	}
-	features := slices.Clip(baseFeatures)
-	if c.s.broker.Rules() >= fsm.NoRetention {
-		features = append(features, "noRetention")
 	}
 	c.issueTicket()
 	c.respondJSON(http.StatusOK, featuresJSON{features})

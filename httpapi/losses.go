@@ -73,11 +73,7 @@ func spoolLosses(c *request) *problem {
 		return p
 	}
 	spool := &result.Spools[0]
-	schedules, p := c.countSchedules(spool)
-	if p != nil {
-		return p
-	}
-	contents := loss.Contents{Queues: int64(spool.Queues), Messages: int64(spool.Messages), Keys: int64(spool.DedupKeys), Schedules: schedules}
+	contents := loss.Contents{Queues: int64(spool.Queues), Messages: int64(spool.Messages), Keys: int64(spool.DedupKeys), Schedules: int64(spool.Schedules)}
 	have, want := spool.Quotas.MaxRetentionSeconds, spool.Quotas.MaxRetentionSeconds
 	if change.QuotaFields&fsm.FieldMaxRetention != 0 {
 		want = change.Quotas.MaxRetentionSeconds
@@ -93,7 +89,7 @@ func channelLosses(c *request) *problem {
 	stored := result.Documents[0].Document
 	changed := stored
 	if c.payload != "" {
-		changed, _, p = c.checkDocument()
+		changed, p = c.checkDocument()
 		if p != nil {
 			return p
 		}

@@ -33,8 +33,7 @@ func (c *request) hasReceiveOptions() bool {
 	return c.query.given&receiveOptions != 0 || c.query.perGroup > 1 || c.waitedMs > 0
 }
 
-// headerAhead asks for further messages, which the consumer will start soon. It lacks the prefix of the API's other headers,
-// so that a server which does not know it responds without them.
+// headerAhead asks for further messages, which the consumer will start soon.
 const headerAhead = "Spoolraft-Ahead"
 
 // readAhead returns how many messages a receive may fetch ahead.
@@ -46,9 +45,6 @@ func (c *request) readAhead() (uint32, *problem) {
 	ahead, err := strconv.ParseUint(text, 10, 32)
 	if err != nil || ahead > fsm.MaxReceiveCount {
 		return 0, badRequest("The header %s must be a number from 0 to %d", headerAhead, fsm.MaxReceiveCount)
-	}
-	if c.s.broker.Rules() < fsm.FetchingAhead {
-		return 0, nil
 	}
 	return uint32(ahead), nil
 }

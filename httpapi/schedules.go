@@ -77,29 +77,6 @@ func previewTicks(c *request) *problem {
 	return nil
 }
 
-// countSchedules returns the number of the spool's schedules.
-func (c *request) countSchedules(spool *fsm.SpoolInfo) (n int64, _ *problem) {
-	if isCounted := spool.Schedules > 0; isCounted { // It is 0 during a held upgrade.
-		return int64(spool.Schedules), nil
-	}
-	if p := c.reserveResult(fsm.Query{Kind: fsm.QueryDocuments, Limit: fsm.MaxDocuments, MaxBytes: partBytes}); p != nil {
-		return 0, p
-	}
-	store := c.schedules()
-	store.MaxBytes = partBytes
-	for after := ""; ; {
-		found, more, err := store.List(c.commandContext(), schedule.Filter{}, after, fsm.MaxDocuments)
-		if err != nil {
-			return 0, unreadable(err)
-		}
-		n += int64(len(found))
-		if !more {
-			return n, nil
-		}
-		after = found[len(found)-1].Name
-	}
-}
-
 func (c *request) schedules() schedule.Store { return schedule.Store{Node: c.s.broker, Spool: c.spool} }
 
 func problemScheduleQuota(quota uint64) *problem {

@@ -26,7 +26,7 @@ func settle(c *request) *problem {
 		DelaySeconds: c.send.DelaySeconds, HasDelay: c.hasDelay && c.op.command == fsm.OpNack,
 		LeaseSeconds: uint32(c.query.leaseSeconds), HasLease: c.query.leaseSeconds > 0,
 		Repeatable: c.query.repeatable, RestartRetention: c.query.restartRetention, KeepRetention: c.op.name == "postpone",
-		RunNow: c.op.name == "run_now", KeepPlace: c.op.name == "release" && c.keepsPlaces(),
+		RunNow: c.op.name == "run_now", KeepPlace: c.op.name == "release" && c.prefers(preferPlace),
 	})
 	if p != nil {
 		return p
@@ -41,10 +41,6 @@ func settle(c *request) *problem {
 
 // preferPlace is the value of the Prefer header with which a consumer returns messages that it has fetched ahead.
 const preferPlace = "keep-place"
-
-func (c *request) keepsPlaces() bool {
-	return c.prefers(preferPlace) && c.s.broker.Rules() >= fsm.FetchingAhead
-}
 
 func inspect(c *request) *problem {
 	// Each request gets its own copy of a payload that is compressed or on disk.

@@ -102,7 +102,7 @@ func parse(args []string, errOut io.Writer) (*options, error) {
 	case o.plant != "" && !o.canPlant():
 		return nil, usageError{fmt.Errorf("there is no bug %q to plant in --deploy %s", o.plant, o.deploy)}
 	}
-	_, err := workload.New(o.workload, o.older != "")
+	_, err := workload.New(o.workload)
 	if err = errors.Join(err, nemesis.Known(o.faultNames())); err != nil {
 		return nil, usageError{err}
 	}
@@ -238,7 +238,7 @@ func (o *options) refuseUsedOut() error {
 
 // run executes the workload and faults on a running cluster.
 func (o *options) run(ctx context.Context, c deploy.Cluster, logf func(string, ...any)) error {
-	w, err := workload.New(o.workload, o.older != "")
+	w, err := workload.New(o.workload)
 	if err != nil {
 		return usageError{err}
 	}

@@ -66,7 +66,6 @@ func (b *broker) Rejection(context.Context, uint64, fsm.Command) fsm.Result     
 func (b *broker) ConfirmPermit(context.Context) error                             { return nil }
 func (b *broker) Uninformed(context.Context) []string                             { return nil }
 func (b *broker) LeaderTimeMs() (int64, bool)                                     { return 0, true }
-func (b *broker) Rules() fsm.Version                                              { return fsm.LastVersion }
 func (b *broker) Ticket() (fsm.Ticket, bool)                                      { return fsm.Ticket{}, true }
 func (b *broker) Leads() bool                                                     { return true }
 

@@ -3,7 +3,6 @@ package schedule
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,9 +18,6 @@ const allHours set = 1<<24 - 1
 
 // lastDays has the items that refer to the end of a month. Each selects its day, or the last day of a shorter month.
 var lastDays = map[string]int{"l": 31, "29l": 29, "30l": 30, "31l": 31}
-
-// dayOrLast matches an expression with one of those items other than a plain L.
-var dayOrLast = regexp.MustCompile(`\d[lL]`)
 
 // cron is a parsed expression. It selects wall times, and knows nothing of time zones.
 type cron struct {

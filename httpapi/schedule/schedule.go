@@ -52,19 +52,6 @@ type Definition struct {
 	Priority     uint8             `json:"priority,omitempty"`
 }
 
-// needs returns the log version from which all nodes understand the definition, or 0.
-func (d *Definition) needs() fsm.Version {
-	var v fsm.Version
-	hasBounds := !d.StartAt.IsZero() || !d.EndAt.IsZero()
-	if hasBounds || dayOrLast.MatchString(d.Cron) {
-		v = fsm.ManySchedules
-	}
-	if d.Tenant != "" && d.Group != "" {
-		v = max(v, fsm.TenantGroups)
-	}
-	return v
-}
-
 // Envelope returns the attributes, group and tenant of a tick's message.
 func (d *Definition) Envelope(name string, tick int64) (fsm.Envelope, error) {
 	attributes := map[string]string{NameAttribute: name, TickAttribute: formatTick(tick)}

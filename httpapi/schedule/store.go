@@ -113,7 +113,7 @@ func (st Store) change(ctx context.Context, name string, create bool, edit func(
 		} else {
 			doc = was.changedTo(doc, nowMs)
 		}
-		err = st.do(ctx, name, fsm.Command{Op: fsm.OpPutDocument, Version: was.version, Payload: doc.text(), Since: doc.needs()})
+		err = st.do(ctx, name, fsm.Command{Op: fsm.OpPutDocument, Version: was.version, Payload: doc.text()})
 		if rejected, ok := errors.AsType[*RejectedError](err); ok && rejected.Result.Code == fsm.CodeVersionConflict {
 			continue
 		}

@@ -6,8 +6,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/spoolraft/spoolraft/fsm"
 )
 
 func unix(t *testing.T, text string) int64 {
@@ -141,20 +139,6 @@ func TestADayOrTheLastTicksOnceInEveryMonth(t *testing.T) {
 			if want := time.Date(2095, month, min(date, last), 9, 0, 0, 0, zone); tick != want.Unix() {
 				t.Fatalf("%dL: got %s, want %s", date, formatTick(tick), want)
 			}
-		}
-	}
-}
-
-// A leader of an earlier release could not run these schedules.
-func TestNewDefinitionsNeedTheirLogVersion(t *testing.T) {
-	for d, want := range map[*Definition]fsm.Version{
-		{Timing: Timing{Cron: "0 9 30,L jul *"}}: 0,
-		{Timing: Timing{Cron: "0 9 1,30l * *"}}:  fsm.ManySchedules,
-		{EndAt: time.Unix(1, 0)}:                 fsm.ManySchedules,
-		{Tenant: "acme", Group: "invoices"}:      fsm.TenantGroups,
-	} {
-		if got := d.needs(); got != want {
-			t.Errorf("%+v needs %d, want %d", *d, got, want)
 		}
 	}
 }

@@ -67,11 +67,7 @@ func Decode(d fsm.DocumentInfo) (Document, bool) {
 // document still has that version.
 func (d Document) put(id string, version uint64) *fsm.Command {
 	text, _ := json.Marshal(d) // It cannot fail for strings and numbers.
-	c := &fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.APIKeyDocument, Name: id, Version: version, Payload: string(text) + "\n"}
-	if d.Scope()&Schedule != 0 {
-		c.Since = fsm.ManySchedules // An earlier node would reject the key.
-	}
-	return c
+	return &fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.APIKeyDocument, Name: id, Version: version, Payload: string(text) + "\n"}
 }
 
 // Scope returns the key's scopes as a set, which is empty if this release does not know one of them.

@@ -27,11 +27,13 @@ const (
 	redriveJob     = `{"action":"move","toOrigin":true,"perSecond":50}`
 )
 
+// groupTenants all use the same names for their groups.
+var groupTenants = []string{"", "t1", "t2", "t3"}
+
 // retries implements the workload named "delivery". Its consumers end the leases of grouped and ungrouped
 // messages in every possible way (ack, nack and so on). Meanwhile an operator pauses queues, makes failed
 // messages visible again, and moves dead-lettered messages back to their original queues.
 type retries struct {
-	tenants []string
 	keys    receiveKeys
 	pausing sync.Mutex
 }
@@ -88,11 +90,11 @@ func (s resolver) pause(queue string, paused bool) {
 // purpose. To keep a group in order, the server must reject not only an invalid message but also the
 // batch's later messages of the same group.
 func (w *retries) produce(s resolver, queue string) {
-	group := func() string { return fmt.Sprint("g", s.Dice.IntN(deliveryGroups/len(w.tenants))) }
+	group := func() string { return fmt.Sprint("g", s.Dice.IntN(deliveryGroups/len(groupTenants))) }
 	main := group()
 	groups := []string{main, main, group(), ""}
-	mainTenant := dice.Pick(s.Dice, w.tenants)
-	tenants := []string{mainTenant, mainTenant, dice.Pick(s.Dice, w.tenants)}
+	mainTenant := dice.Pick(s.Dice, groupTenants)
+	tenants := []string{mainTenant, mainTenant, dice.Pick(s.Dice, groupTenants)}
 	list := make([]client.SendRequest, 1+s.Dice.IntN(4))
 	for i := range list {
 		list[i] = s.message(queue, dice.Pick(s.Dice, groups), fmt.Sprint(s.name("m"), ".", i))

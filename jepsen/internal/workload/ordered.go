@@ -43,10 +43,10 @@ type producer struct {
 	sent             int
 }
 
-func newOrderedPipeline(tenants []string) *orderedPipeline {
+func newOrderedPipeline() *orderedPipeline {
 	w := &orderedPipeline{idle: make(chan *producer, pipelineGroups), done: make(chan struct{})}
 	for i := range pipelineGroups {
-		w.idle <- &producer{Envelope: history.Envelope{Tenant: tenants[i%len(tenants)], Group: fmt.Sprint("g", i/len(tenants))}}
+		w.idle <- &producer{Envelope: history.Envelope{Tenant: groupTenants[i%len(groupTenants)], Group: fmt.Sprint("g", i/len(groupTenants))}}
 	}
 	return w
 }

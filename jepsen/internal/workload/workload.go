@@ -159,12 +159,8 @@ func Names() []string {
 	return names
 }
 
-// New returns a workload. Set hasOlderServers if some nodes may run an earlier release.
-func New(name string, hasOlderServers bool) (Workload, error) {
-	tenants := []string{"", "t1", "t2", "t3"} // They all use the same names for their groups.
-	if hasOlderServers {                      // Those may refuse a message with both a tenant and a group.
-		tenants = []string{""}
-	}
+// New returns a workload.
+func New(name string) (Workload, error) {
 	switch name {
 	case KeyedSend, Membership:
 		return newKeyedSend(), nil
@@ -189,9 +185,9 @@ func New(name string, hasOlderServers bool) (Workload, error) {
 	case SQSStandard, SQSFIFO:
 		return sqs{fifo: name == SQSFIFO}, nil
 	case Delivery:
-		return &retries{tenants: tenants}, nil
+		return &retries{}, nil
 	case OrderedPipeline:
-		return newOrderedPipeline(tenants), nil
+		return newOrderedPipeline(), nil
 	case Mixed:
 		return mixed{newKeyedSend(), newLifecycle(), newPipeline(), newWindow()}, nil
 	}

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	_ "embed"
+	"errors"
 	"net/http"
 
 	"github.com/labstack/echo/v4"
@@ -33,15 +34,23 @@ func health(c *request) *problem {
 	return nil
 }
 
+// readiness returns why this node should receive no traffic, or nil.
+func (s *Server) readiness() error {
+	if s.draining.Err() != nil {
+		return errors.New("this node is shutting down")
+	}
+	if err := s.broker.Ready(); err != nil || s.starting == nil {
+		return err
+	}
+	return s.starting()
+}
+
 // ready reports whether this node should receive traffic.
 func ready(c *request) *problem {
-	reason := ""
-	if c.s.draining.Err() != nil {
-		reason = "this node is shutting down"
-	} else if err := c.s.broker.Ready(); err != nil {
-		reason = err.Error()
+	response := readyJSON{Ready: true}
+	if err := c.s.readiness(); err != nil {
+		response = readyJSON{Reason: err.Error()}
 	}
-	response := readyJSON{Ready: reason == "", Reason: reason}
 	if c.s.cluster != nil {
 		response.Missing = c.s.cluster.Missing()
 	}

@@ -49,6 +49,9 @@ type Config struct {
 	Keys     *Keys    // may be nil only with AnyKey
 	AnyKey   bool     // accepts any bearer token as an API key with all scopes
 
+	// Starting, if set, makes /readyz fail for as long as it returns an error. Requests are served meanwhile.
+	Starting func() error
+
 	SQS     *SQSConfig // nil disables the Amazon SQS API
 	SQSKeys *SQSKeys   // nil if API keys have no AWS credentials
 
@@ -77,6 +80,7 @@ type Config struct {
 // Server serves the public API. It is an [http.Handler].
 type Server struct {
 	broker                          Broker
+	starting                        func() error // may be nil
 	hideLeader                      bool
 	cluster                         Cluster
 	channels                        Channels
@@ -124,6 +128,7 @@ var errDraining = errors.New("the server is shutting down")
 func New(config Config) (*Server, error) {
 	s := &Server{
 		broker:           config.Broker,
+		starting:         config.Starting,
 		hideLeader:       config.HideLeader,
 		cluster:          config.Cluster,
 		channels:         config.Channels,

@@ -662,7 +662,7 @@ groups:
         annotations:
           runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/guides/queue-files.md#when-a-node-cannot-apply-a-file
           summary: "{{ $labels.instance }} cannot apply {{ $value }} of its queue files"
-          description: "It accepts no publish to a topic that subscribes a refused queue. `spoolraft cluster status` names the files, the causes and the topics."
+          description: "What they declare is missing, so a new subscriber gets no copies. `spoolraft cluster status` names the files and the causes."
 
       - alert: SpoolraftFilesDiffer
         expr: max by (job, flag) (spoolraft_file_differs) == 1

@@ -145,12 +145,6 @@ type DryRunner interface {
 	Rejection(ctx context.Context, index uint64, c fsm.Command) fsm.Result
 }
 
-// Holder is a [DryRunner] that may itself refuse a message which the cluster would accept.
-type Holder interface {
-	// Held returns why the node would not propose the message, or nil.
-	Held(c *fsm.Command) error
-}
-
 // Blocked returns why the schedule could not store a message now, or "" if it could, is paused or has ended.
 func (s *Schedule) Blocked(ctx context.Context, node DryRunner, now int64) string {
 	switch {
@@ -161,13 +155,7 @@ func (s *Schedule) Blocked(ctx context.Context, node DryRunner, now int64) strin
 	case s.awaitsClocks(now):
 		return "the clocks were set back, so the next tick is at " + formatTick(s.firstUnsent())
 	}
-	tick := s.command(0, now)
-	if holder, ok := node.(Holder); ok {
-		if err := holder.Held(&tick); err != nil {
-			return err.Error()
-		}
-	}
-	return s.reason(node.Rejection(ctx, s.index, tick))
+	return s.reason(node.Rejection(ctx, s.index, s.command(0, now)))
 }
 
 // awaitsClocks reports whether the schedule passed its coming tick while the clocks were ahead.

@@ -6,4 +6,6 @@
 //
 // planner.go has the order of the steps. queues.go, topics.go and schedules.go each plan one kind, and the files
 // that end in effects.go say what those steps mean for running programs. drafts.go turns a spool back into files.
+//
+// A starting node uses the same planner through [Declare], which takes only some of the steps.
 package apply

@@ -49,7 +49,8 @@ type Step struct {
 	// Duplicates names a schedule that has no file, and would keep running with the same definition.
 	Duplicates string `json:"duplicates,omitempty"`
 
-	run func(context.Context, *client.Client) error
+	run  func(context.Context, *client.Client) error
+	twin string // like Duplicates, but it also names a paused schedule whose place a new one would take
 }
 
 // Deletes reports whether the plan deletes an object.

@@ -18,6 +18,14 @@ type planner struct {
 
 // NewPlan returns the steps that make a spool match the files, or else every mistake that prevents that.
 func NewPlan(files []queuefile.File, spool *Spool, prune bool) (*Plan, []error) {
+	p := planFiles(files, spool, prune)
+	if len(p.mistakes) > 0 {
+		return nil, p.mistakes
+	}
+	return &p.Plan, nil
+}
+
+func planFiles(files []queuefile.File, spool *Spool, prune bool) *planner {
 	p := &planner{
 		Plan:  Plan{Spool: spool.Name, Steps: []Step{}, WithoutFile: []Object{}, Warnings: []string{}},
 		spool: spool, declared: map[Object]bool{}, prune: prune,
@@ -37,11 +45,7 @@ func NewPlan(files []queuefile.File, spool *Spool, prune bool) (*Plan, []error) 
 	p.pruneSubscriptions(byKind[kindTopic])
 	p.pruneTopics()
 	p.pruneQueues()
-
-	if len(p.mistakes) > 0 {
-		return nil, p.mistakes
-	}
-	return &p.Plan, nil
+	return p
 }
 
 // put adds a step that creates an object, or that updates it if it exists and has changes.

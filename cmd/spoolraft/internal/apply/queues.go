@@ -54,7 +54,8 @@ func (p *planner) createQueues(files []*queuefile.File) {
 
 func (p *planner) updateQueue(f *queuefile.File, q client.QueueCounts) {
 	have, err := settingsOf(q.Settings)
-	want := p.wantedSettings(f, have)
+	want := withDefaults(f.Settings)
+	want.Paused = want.Paused || have.Paused
 	switch {
 	case err != nil:
 		p.reject(f, "", "the queue's present settings cannot be read (%v): use the same release as the server", err)
@@ -78,16 +79,6 @@ func (p *planner) updateQueue(f *queuefile.File, q client.QueueCounts) {
 			return err
 		},
 	})
-}
-
-// wantedSettings returns the settings that an existing queue must get.
-func (p *planner) wantedSettings(f *queuefile.File, have fsm.Settings) fsm.Settings {
-	want := withDefaults(f.Settings)
-	want.Paused = want.Paused || have.Paused
-	if omitted := f.Settings.Set&fsm.FieldRetention == 0; omitted && !p.spool.removesRetention {
-		want.RetentionSeconds = have.RetentionSeconds
-	}
-	return want
 }
 
 func (p *planner) exceedsRetentionQuota(s fsm.Settings) bool {

@@ -61,8 +61,10 @@ func (p *planner) putSchedule(f *queuefile.File, twins []client.Schedule) {
 		switch paused := twin.State == schedulePaused; {
 		case paused && !exists:
 			p.reject(f, "", "the same schedule is paused as %s, and would run under this name: resume or delete %[1]s first", twin.Name)
+			step.twin = twin.Name
 		case !paused && !p.prune:
 			step.Duplicates = twin.Name
+			step.twin = twin.Name
 		}
 	}
 	switch isStored := len(step.Changes) == 0; {

@@ -17,8 +17,6 @@ type Spool struct {
 	client.Spool
 	MaySend bool // whether the plan may store schedules, which needs the scope send
 
-	removesRetention bool // whether a queue may have no retention, which is not so during a held upgrade
-
 	queues    map[string]client.QueueCounts
 	topics    map[string]client.Topic
 	schedules map[string]client.Schedule
@@ -28,15 +26,15 @@ type Spool struct {
 
 // ReadSpool reads the contents of the client's spool.
 func ReadSpool(ctx context.Context, api *client.Client, quotas client.Spool) (*Spool, error) {
-	features, err := api.Features(ctx)
-	if err != nil {
-		return nil, err
-	}
+	return readSpool(ctx, api, quotas, api.Schedules)
+}
+
+func readSpool(ctx context.Context, api *client.Client, quotas client.Spool, listSchedules lister[client.Schedule]) (*Spool, error) {
 	queues, err := listAll(ctx, api.QueuesCounts)
 	if err != nil {
 		return nil, err
 	}
-	schedules, err := listAll(ctx, api.Schedules)
+	schedules, err := listAll(ctx, listSchedules)
 	if err != nil {
 		return nil, err
 	}
@@ -52,8 +50,6 @@ func ReadSpool(ctx context.Context, api *client.Client, quotas client.Spool) (*S
 		return nil, err
 	}
 	return &Spool{
-		removesRetention: slices.Contains(features, "noRetention"),
-
 		channels:  channels{hidden: true},
 		senders:   sendersByTarget(topics, schedules),
 		Spool:     quotas,
@@ -113,7 +109,10 @@ func sorted[T any](named map[string]T) (all []T) {
 	return all
 }
 
-func listAll[T any](ctx context.Context, list func(context.Context, client.List) (client.Page[T], error)) (all []T, _ error) {
+// lister returns one page of a listing.
+type lister[T any] func(context.Context, client.List) (client.Page[T], error)
+
+func listAll[T any](ctx context.Context, list lister[T]) (all []T, _ error) {
 	for after := ""; ; {
 		page, err := list(ctx, client.List{Limit: pageSize, After: after})
 		if all, after = append(all, page.Items...), page.Next; err != nil || after == "" {

@@ -24,13 +24,7 @@ func (p *planner) planTopics(files []*queuefile.File) {
 		p.reject(f, "", "a cluster can have at most %d topics: delete others first", fsm.MaxTopics)
 	}
 	for _, f := range files {
-		want := defaultTopic
-		if window := f.Topic.Settings.DedupWindowSeconds; window != nil {
-			want.DedupWindowSeconds = int(*window)
-		}
-		if required := f.Topic.Settings.RequireMatch; required != nil {
-			want.RequireMatch = *required
-		}
+		want := topicOf(f)
 		if t, exists := p.spool.topics[f.Name]; exists {
 			p.planSubscriptions(f, t.Subscriptions) // A new requireMatch may rely on them.
 			p.updateTopic(t, want)
@@ -39,6 +33,18 @@ func (p *planner) planTopics(files []*queuefile.File) {
 			p.planSubscriptions(f, nil)
 		}
 	}
+}
+
+// topicOf returns the settings of a topic's file, and the defaults of those that it omits.
+func topicOf(f *queuefile.File) client.AppliedTopicSettings {
+	all := defaultTopic
+	if window := f.Topic.Settings.DedupWindowSeconds; window != nil {
+		all.DedupWindowSeconds = int(*window)
+	}
+	if required := f.Topic.Settings.RequireMatch; required != nil {
+		all.RequireMatch = *required
+	}
+	return all
 }
 
 // createTopic includes the subscriptions, so that no publish misses one. Their own steps still follow, because a

@@ -114,14 +114,10 @@ func (a *applier) readFiles(directory string, stderr io.Writer) ([]queuefile.Fil
 		}
 		noteWarning(stderr, "skipped "+path+", because its name does not end in .yaml or .yml")
 	}
-	if isEmpty := len(found.Files)+len(found.Invalid) == 0; isEmpty && a.prune {
+	if isEmpty := len(found.Files)+len(found.Mistakes) == 0; isEmpty && a.prune {
 		return nil, exit.Usagef("nothing was changed: %s has no queue files, so --prune would delete everything; check the path", directory)
 	}
-	var mistakes []error
-	for _, file := range found.Invalid {
-		mistakes = append(mistakes, file.Err)
-	}
-	return found.Files, reportMistakes(stderr, mistakes)
+	return found.Files, reportMistakes(stderr, found.Mistakes)
 }
 
 // filesBelow returns the queue files in those of the paths that are directories, at any depth. It reads each directory

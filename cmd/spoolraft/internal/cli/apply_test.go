@@ -118,18 +118,6 @@ func TestApplyKeepsADeclinedExpiry(t *testing.T) {
 	s.applies(queueFiles{"dead": "", "born": declined, "later": declined}, "--check", exit.Done)
 }
 
-func TestApplyLeavesAnOmittedRetentionAloneDuringAHeldUpgrade(t *testing.T) {
-	empty := reply{status: 200, body: `{"items":[]}`}
-	for features, removes := range map[string]bool{`["delivery"]`: false, `["delivery","noRetention"]`: true} {
-		got, _ := run(t, "", []string{"apply", "--dry-run", queueFiles{"jobs": ""}.write(t)},
-			reply{status: 200, body: `{"scopes":["read","admin"]}`}, reply{status: 200, body: `{"name":"default"}`}, reply{status: 200, body: `{"features":` + features + `}`},
-			reply{status: 200, body: `{"items":[` + queueJSON + `]}`}, empty, empty, empty)
-		if !strings.Contains(got.stdout, "update queue jobs") || strings.Contains(got.stdout, "retentionSeconds: 345600 -> 0") != removes {
-			t.Errorf("with the features %s: %+v", features, got)
-		}
-	}
-}
-
 func TestApplyDestroysNothingUnasked(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)

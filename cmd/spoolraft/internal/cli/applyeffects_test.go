@@ -116,7 +116,7 @@ func TestApplyNamesTheChannelsThatItBreaks(t *testing.T) {
 		`{"scopes":["read","admin"],"spools":["default"]}`: {"any channel that sends to it fails"},
 	} {
 		got, _ := run(t, "", []string{"apply", "--prune", "--dry-run", queueFiles{"new": ""}.write(t)},
-			reply{status: 200, body: key}, reply{status: 200, body: `{"name":"default"}`}, reply{status: 200, body: `{"features":[]}`},
+			reply{status: 200, body: key}, reply{status: 200, body: `{"name":"default"}`},
 			reply{status: 200, body: `{"items":[` + queueJSON + `]}`}, empty, empty, reply{status: 200, body: channels})
 		for _, text := range want {
 			if !strings.Contains(got.stdout, "queue jobs: "+text) || strings.Contains(got.stdout, "elsewhere") {

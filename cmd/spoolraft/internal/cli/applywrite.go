@@ -84,9 +84,7 @@ func (w *writtenFiles) verify(directory string, spool *apply.Spool) {
 		w.problems = append(w.problems, err)
 		return
 	}
-	for _, file := range found.Invalid {
-		w.problems = append(w.problems, file.Err)
-	}
+	w.problems = append(w.problems, found.Mistakes...)
 	plan, mistakes := apply.NewPlan(found.Files, spool, false)
 	w.problems = append(w.problems, mistakes...)
 	if plan == nil {

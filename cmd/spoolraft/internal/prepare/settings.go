@@ -218,8 +218,8 @@ func (r Request) checkQueues(n Node, queues string) error {
 		return nil
 	}
 	found, err := queuefile.ReadDirectory(filepath.Join(r.dirOf(n), queues))
-	if err == nil && len(found.Invalid) > 0 {
-		err = found.Invalid[0].Err
+	if err == nil && len(found.Mistakes) > 0 {
+		err = found.Mistakes[0]
 	}
 	if err != nil {
 		return inputErrorf("%s would not start with its queue files: %v", n.Name, err)

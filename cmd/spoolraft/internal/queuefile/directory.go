@@ -41,17 +41,9 @@ func (f *File) ErrorAt(setting, format string, args ...any) error {
 
 // Directory is the content of a directory, without its hidden files.
 type Directory struct {
-	Files   []File   // the queues, the topics and then the schedules, because each kind may refer to the earlier ones
-	Skipped []string // the paths that do not end in .yaml or .yml
-	Invalid []Invalid
-}
-
-// Invalid is a file with a mistake.
-type Invalid struct {
-	Path string
-	Err  error // names the file
-	// PartlyValid is set if the mistake follows a queue's first YAML document, or is only that another file has the name.
-	PartlyValid bool
+	Files    []File   // the queues, the topics and then the schedules, because each kind may refer to the earlier ones
+	Skipped  []string // the paths that do not end in .yaml or .yml
+	Mistakes []error  // one for each invalid file, which it names
 }
 
 // ReadDirectory reads the files of a directory. It fails only if it cannot list them.
@@ -70,13 +62,12 @@ func ReadDirectory(path string) (d Directory, err error) {
 			d.Skipped = append(d.Skipped, f.Path)
 			continue
 		}
-		validDocuments, err := f.read()
+		err := f.read()
 		switch id := [2]string{f.Kind(), f.Name}; {
 		case err != nil:
-			d.Invalid = append(d.Invalid, Invalid{Path: f.Path, Err: err, PartlyValid: validDocuments > 0})
+			d.Mistakes = append(d.Mistakes, err)
 		case declaredBy[id] != "":
-			err = fmt.Errorf("%s and %s declare the same %s: remove one of them", declaredBy[id], f.Path, f.Kind())
-			d.Invalid = append(d.Invalid, Invalid{Path: f.Path, Err: err, PartlyValid: true})
+			d.Mistakes = append(d.Mistakes, fmt.Errorf("%s and %s declare the same %s: remove one of them", declaredBy[id], f.Path, f.Kind()))
 		default:
 			byKind[f.Kind()], declaredBy[id] = append(byKind[f.Kind()], f), f.Path
 		}
@@ -85,15 +76,15 @@ func ReadDirectory(path string) (d Directory, err error) {
 	return d, nil
 }
 
-// read parses the file as the kind that its name indicates. Only a queue's file counts its valid documents.
-func (f *File) read() (validDocuments int, err error) {
+// read parses the file as the kind that its name indicates.
+func (f *File) read() (err error) {
 	switch {
 	case f.cutSuffix(topicSuffix):
 		f.Topic = new(Topic)
-		return 0, f.readTopic()
+		return f.readTopic()
 	case f.cutSuffix(scheduleSuffix):
 		f.Schedule, err = f.readSchedule()
-		return 0, err
+		return err
 	}
 	return f.readQueue()
 }

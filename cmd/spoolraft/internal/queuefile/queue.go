@@ -14,19 +14,18 @@ import (
 
 // readQueue parses a queue's file with the API's own parser. It runs the parser again after each setting, so
 // that an error can name the line of the offending setting. If the file has several YAML documents, the
-// settings of all of them apply. The result validDocuments is the number of documents before the first
-// error.
-func (f *File) readQueue() (validDocuments int, err error) {
+// settings of all of them apply.
+func (f *File) readQueue() error {
 	if !fsm.ValidName(f.Name) {
-		return 0, fmt.Errorf("%s: invalid queue name: use 1 to %d of the characters A-Z a-z 0-9 _ : -", f.Path, fsm.MaxNameBytes)
+		return fmt.Errorf("%s: invalid queue name: use 1 to %d of the characters A-Z a-z 0-9 _ : -", f.Path, fsm.MaxNameBytes)
 	}
 	text, err := textfile.Read(f.Path)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	documents, syntaxErr := text.Settings()
 	var fields []string
-	for n, document := range documents {
+	for _, document := range documents {
 		for _, setting := range deadLetterQueueFirst(document) {
 			f.lines[setting.Name] = setting.Line
 			field, err := f.jsonField(setting)
@@ -35,11 +34,11 @@ func (f *File) readQueue() (validDocuments int, err error) {
 				f.Settings, err = httpapi.ParseSettings(jsonObject(fields))
 			}
 			if err != nil {
-				return n, &textfile.Error{File: f.Path, Line: setting.Line, Cause: err.Error()}
+				return &textfile.Error{File: f.Path, Line: setting.Line, Cause: err.Error()}
 			}
 		}
 	}
-	return len(documents), syntaxErr
+	return syntaxErr
 }
 
 // deadLetterQueueFirst reorders a document's settings, because some are valid only with a dead-letter queue.

@@ -109,7 +109,7 @@ func (c devConfig) check() error {
 func runDev(ctx context.Context, config devConfig, stdout, stderr io.Writer) (err error) {
 	ctx, cancel := untilSignal(ctx, syscall.SIGHUP) // Closing the terminal sends SIGHUP.
 	defer cancel()
-	queues, err := readQueues(config.queues, false, slog.New(slog.NewTextHandler(stderr, nil)))
+	queues, err := readQueues(config.queues, slog.New(slog.NewTextHandler(stderr, nil)))
 	if err != nil {
 		return err
 	}
@@ -233,7 +233,7 @@ func storedNodes(data string) (count int) {
 
 // start starts one node for each set of listeners. If a node fails, the error is returned together with
 // the nodes that are already running.
-func (c devConfig) start(ctx context.Context, listeners []apiListeners, data string, queues []queuefile.File, logs devLogs, injector *faults.Injector) ([]*node, error) {
+func (c devConfig) start(ctx context.Context, listeners []apiListeners, data string, queues *queuefile.Directory, logs devLogs, injector *faults.Injector) ([]*node, error) {
 	limit := budget.Find(0)
 	hub, memory := discovery.NewHub(), budget.Start(limit)
 	sqs := sqsAPI(c.sqs)
@@ -270,14 +270,14 @@ func awaitReady(ctx context.Context, nodes []*node) error {
 	poll := time.NewTicker(readyPoll)
 	defer poll.Stop()
 	for _, n := range nodes {
-		for n.broker.Ready() != nil {
+		for n.ready() != nil {
 			select {
 			case <-poll.C:
 			case err := <-n.cluster.Failed():
 				return fmt.Errorf("a node failed: %w", err)
 			case <-ctx.Done():
 				if context.Cause(ctx) == errNotReady {
-					return fmt.Errorf("%w: %w", errNotReady, n.broker.Ready())
+					return fmt.Errorf("%w: %w", errNotReady, n.ready())
 				}
 				return nil
 			}

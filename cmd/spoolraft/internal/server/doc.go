@@ -12,7 +12,7 @@
 //	listeners.go, connections.go, hosts.go   the HTTP listeners and their limits
 //	reload.go, filestatus.go, expiry.go      key and certificate files, and the warnings about them
 //	lastbackup.go                            the age of the last backup, and when the next is late
-//	queue*.go, topics.go, refused*.go        the queues and topics that files declare
+//	queuefiles.go, declare*.go, ownapi.go    reading and declaring the queue files; refusedreport.go warns of those that fail
 //	openports.go, gossipname.go              checks of the node's addresses
 //	healthcheck.go, hold*.go, idle.go        the commands for containers and Kubernetes
 //	traces.go, profiler.go                   tracing and profiling

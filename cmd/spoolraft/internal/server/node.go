@@ -48,7 +48,7 @@ const (
 // node is one member of the cluster with its HTTP server.
 type node struct {
 	cluster  *cluster.Node
-	broker   *declaring
+	files    *declarer
 	channels *host.Host
 	http     []*http.Server
 	lameDuck lameDuck
@@ -68,8 +68,8 @@ type nodeConfig struct {
 	further  []prometheus.Collector // metrics in addition to the node's own
 	egress   host.Egress            // the servers that channels may connect to
 	dev      bool                   // whether this is a development node
-	queues   []queuefile.File
-	trial    bool // whether this is the only node of a development cluster
+	queues   *queuefile.Directory   // nil if the node has none
+	trial    bool                   // whether this is the only node of a development cluster
 
 	// These loggers get what concerns the users' programs, and their queue files. They default to the cluster's logger.
 	programLog, fileLog *slog.Logger
@@ -96,18 +96,22 @@ func startNode(ctx context.Context, all nodeConfig, at ...apiListener) (*node, e
 		return nil, fmt.Errorf("the node could not start: %w", err)
 	}
 	n := &node{cluster: member, traces: traces, broken: make(chan error, len(at)), logger: config.Logger}
-	n.broker = startDeclaring(ctx, member, all.queues, refused, fileLog)
+	n.files = &declarer{member: member, name: config.NodeID, directory: all.queues, refused: refused, logger: fileLog}
 	n.channels = host.Start(host.Config{
-		Node: n.broker, Stores: map[string]channel.OpenStore{channel.BackendRedis: redis.Open}, Kafka: kafka.Within(config.Memory), Name: config.NodeID,
+		Node: member, Stores: map[string]channel.OpenStore{channel.BackendRedis: redis.Open}, Kafka: kafka.Within(config.Memory), Name: config.NodeID,
 		InMemory: all.trial, Egress: all.egress, Open: all.dev, Isolated: member.Isolated(), Logger: programLog, Tracer: config.Tracer,
 	})
-	schedules := schedule.NewRunner(n.broker, programLog)
+	schedules := schedule.NewRunner(member, programLog)
 	var scheduling context.Context
 	scheduling, n.stopSchedules = context.WithCancel(context.Background())
 	go schedules.Run(scheduling)
-	api.Broker, api.Cluster, api.Channels = n.broker, administration{member, n.channels, all.backup}, n.channels
+	api.Broker, api.Cluster, api.Channels = member, administration{member, n.channels, all.backup}, n.channels
 	api.Logger, api.Memory = programLog, config.Memory
+	api.Starting = n.files.ready
 	handler, err := newAPI(api, slices.Concat(member.Collectors(), n.channels.Collectors(), schedules.Collectors(), refused.collectors(), all.further))
+	if err == nil {
+		err = n.files.start(ctx, api.MaxPayloadBytes)
+	}
 	if err == nil {
 		err = apiListeners(at).open()
 	}
@@ -157,6 +161,9 @@ func registry(ours []prometheus.Collector) (*prometheus.Registry, error) {
 	}
 	return r, nil
 }
+
+// ready returns nil if the node serves, and its queue files have been tried.
+func (n *node) ready() error { return cmp.Or(n.cluster.Ready(), n.files.ready()) }
 
 // wait returns nil when ctx ends, or an error when the node can no longer run.
 func (n *node) wait(ctx context.Context) error {

@@ -2,20 +2,16 @@ package server
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/queuefile"
 	"github.com/spoolraft/spoolraft/internal/warning"
 )
 
-// maxNamed limits the files and the topics that a warning names, because it travels with every ping.
+// maxNamed limits the files that a warning names, because it travels with every ping.
 const maxNamed = 3
 
 // refusedReport publishes the queue files that a node cannot apply, as a metric and in the cluster's status.
@@ -33,27 +29,24 @@ func newRefusedReport(node string) *refusedReport {
 
 func (r *refusedReport) collectors() []prometheus.Collector { return []prometheus.Collector{r.count} }
 
-// set reports the files, each with its cause, and the topics that they stop.
-func (r *refusedReport) set(files []queuefile.File, causes []error, held *heldTopics) {
-	var refused, dependent []string // The latter may only wait for the former, so they are named last.
-	for i, file := range files {
-		if text := fmt.Sprintf("%s (%v)", file.Path, causes[i]); errors.Is(causes[i], errNoTarget) {
-			dependent = append(dependent, text)
-		} else {
-			refused = append(refused, text)
-		}
-	}
-	warning := r.node + " cannot apply these queue files: " + firstFew(append(refused, dependent...))
-	if held != nil {
-		warning += ". Until that is corrected, it accepts no publish to these topics: " + firstFew(slices.Sorted(maps.Keys(*held)))
-	}
-	r.count.Set(float64(len(files)))
-	r.warning.Store(&warning)
+// refusedFile is a file with the cause of its first refusal.
+type refusedFile struct {
+	path  string
+	cause error
 }
 
-func (r *refusedReport) clear() {
-	r.count.Set(0)
-	r.warning.Store(nil)
+// set replaces the reported files.
+func (r *refusedReport) set(files []refusedFile) {
+	r.count.Set(float64(len(files)))
+	if len(files) == 0 {
+		r.warning.Store(nil)
+		return
+	}
+	var named []string
+	for _, file := range files {
+		named = append(named, fmt.Sprintf("%s (%v)", file.path, file.cause))
+	}
+	r.warning.Store(new(r.node + " cannot apply these queue files: " + firstFew(named)))
 }
 
 func firstFew(names []string) string {

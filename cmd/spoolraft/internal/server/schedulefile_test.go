@@ -7,10 +7,10 @@ import (
 )
 
 func TestScheduleFilesAreReadAsWritten(t *testing.T) {
-	files, err := readQueues(queueDirectory(t, map[string]string{
+	files, err := readFiles(queueDirectory(t, map[string]string{
 		"a.Schedule.yml": "everySeconds: 0600\nqueue: 007\npayload: 1.50\npriority: 7\n---\nattributes: {full: True, day: 2026-01-02}\n",
 		"a.yaml":         "",
-	}), false, discardLog)
+	}), discardLog)
 	if err != nil || len(files) != 2 || files[1].Name != "a" || files[1].Schedule == nil {
 		t.Fatalf("got %+v and %v, want the queue and then the schedule", files, err)
 	}
@@ -29,7 +29,7 @@ func TestMistakesInScheduleFiles(t *testing.T) {
 		"everySeconds: 1\npayload: {\"a\": 1}": ":3: The field payload must be a string",
 	} {
 		dir := queueDirectory(t, map[string]string{"s.schedule.yaml": "queue: q\n" + text})
-		_, err := readQueues(dir, false, discardLog)
+		_, err := readFiles(dir, discardLog)
 		if err == nil || !strings.HasPrefix(err.Error(), filepath.Join(dir, "s.schedule.yaml")) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %s", text, err, want)
 		}

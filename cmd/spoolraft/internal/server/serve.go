@@ -92,7 +92,7 @@ func serve(ctx context.Context, config Config, stderr io.Writer) error {
 	if err := config.checkPorts(gossipListen); err != nil {
 		return err
 	}
-	queues, err := readQueues(config.Queues, hasData(config.Data), logger)
+	queues, err := readQueues(config.Queues, logger)
 	if err != nil {
 		return err
 	}

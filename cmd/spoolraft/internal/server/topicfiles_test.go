@@ -11,7 +11,7 @@ import (
 )
 
 func TestTopicFilesAreReadAsWritten(t *testing.T) {
-	files, err := readQueues(queueDirectory(t, map[string]string{
+	files, err := readFiles(queueDirectory(t, map[string]string{
 		"orders.Topic.yml": `
 dedupWindowSeconds: 0600
 subscriptions:
@@ -28,7 +28,7 @@ subscriptions:
 requireMatch: true
 `,
 		"orders.yaml": "",
-	}), false, discardLog)
+	}), discardLog)
 	if err != nil || len(files) != 2 || files[0].Topic != nil || files[1].Name != "orders" {
 		t.Fatalf("got %+v and %v, want the queue and then the topic", files, err)
 	}
@@ -67,11 +67,11 @@ func TestMistakesInTopicFiles(t *testing.T) {
 		billing + "    filter: {<<: {type: [paid]}}\n":       ":3: a name must be plain text",
 	} {
 		dir := queueDirectory(t, map[string]string{"t.topic.yaml": text})
-		if _, err := readQueues(dir, false, discardLog); err == nil || !strings.HasPrefix(err.Error(), filepath.Join(dir, "t.topic.yaml")+want) {
+		if _, err := readFiles(dir, discardLog); err == nil || !strings.HasPrefix(err.Error(), filepath.Join(dir, "t.topic.yaml")+want) {
 			t.Errorf("%q: got %v, want %s", text, err, want)
 		}
 	}
-	_, err := readQueues(queueDirectory(t, map[string]string{"t.topic.yaml": "", "t.TOPIC.yml": ""}), false, discardLog)
+	_, err := readFiles(queueDirectory(t, map[string]string{"t.topic.yaml": "", "t.TOPIC.yml": ""}), discardLog)
 	if err == nil || !strings.Contains(err.Error(), "declare the same topic") {
 		t.Errorf("two files for one topic: %v", err)
 	}

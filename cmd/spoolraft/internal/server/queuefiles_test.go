@@ -4,14 +4,22 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/queuefile"
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
 var discardLog = slog.New(slog.DiscardHandler)
+
+func readFiles(directory string, logger *slog.Logger) ([]queuefile.File, error) {
+	found, err := readQueues(directory, logger)
+	if err != nil {
+		return nil, err
+	}
+	return found.Files, nil
+}
 
 func TestQueueFiles(t *testing.T) {
 	for _, test := range []struct{ name, text, fault string }{
@@ -30,6 +38,7 @@ func TestQueueFiles(t *testing.T) {
 		{"self.yaml", "deadLetterQueue: self\n", "self.yaml:1: deadLetterQueue must name another queue"},
 		{"reindex.yaml", "coalesce: throttle\ndeadLetterQueue: dead\n", ""},
 		{"alone.yaml", "maxRetries: 3\ncoalesce: throttle\n", "alone.yaml:2: "},
+		{"compose.yml", "services: {}\n", "compose.yml:1: "},
 		{"list.yaml", "- maxRetries\n", "list.yaml:1: expected settings"},
 		{"broken.yaml", "maxRetries: 3\n  x: [\n", "broken.yaml:2: invalid YAML"},
 	} {
@@ -38,7 +47,7 @@ func TestQueueFiles(t *testing.T) {
 			if err := os.WriteFile(filepath.Join(dir, test.name), []byte(test.text), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			queues, err := readQueues(dir, false, discardLog)
+			queues, err := readFiles(dir, discardLog)
 			if test.fault != "" {
 				if err == nil || !strings.HasPrefix(err.Error(), filepath.Join(dir, test.fault)) {
 					t.Errorf("%v, want %s", err, test.fault)
@@ -53,13 +62,10 @@ func TestQueueFiles(t *testing.T) {
 				if queues[0].Name != "orders" || queues[0].Settings != want {
 					t.Errorf("%+v", queues[0])
 				}
-				if got := differences(want, fsm.Settings{LeaseTimeoutSeconds: 31, MaxRetries: 7, RecvRateLimit: want.To.RecvRateLimit}); !slices.Equal(got, []string{"leaseTimeoutSeconds"}) {
-					t.Errorf("differs in %v", got)
-				}
 			}
 		})
 	}
-	if _, err := readQueues(filepath.Join(t.TempDir(), "none"), false, discardLog); err == nil {
+	if _, err := readFiles(filepath.Join(t.TempDir(), "none"), discardLog); err == nil {
 		t.Error("a directory that was named is missing, without a word")
 	}
 }
@@ -77,12 +83,12 @@ func queueDirectory(t *testing.T, files map[string]string) string {
 func TestQueueFilesAreReadAsWritten(t *testing.T) {
 	const clean = "maxRetries: 9\nleaseTimeoutSeconds: 600\n"
 	var log strings.Builder
-	queues, err := readQueues(queueDirectory(t, map[string]string{
+	queues, err := readFiles(queueDirectory(t, map[string]string{
 		"short.yml": clean, "upper.YAML": clean, "notepad.yaml.txt": clean, ".hidden": "",
 		"zeros.yaml":     "maxRetries: 09\nleaseTimeoutSeconds: 0600\n",
 		"documents.yaml": "---\nmaxRetries: 9\n---\n---\nleaseTimeoutSeconds: 600\n",
 		"joined.yaml":    "\ufeffmaxRetries: 9\r\n\ufeffleaseTimeoutSeconds: 600\r\n",
-	}), false, slog.New(slog.NewTextHandler(&log, nil)))
+	}), slog.New(slog.NewTextHandler(&log, nil)))
 	if err != nil || len(queues) != 5 {
 		t.Fatalf("got %+v and %v", queues, err)
 	}
@@ -96,30 +102,14 @@ func TestQueueFilesAreReadAsWritten(t *testing.T) {
 	}
 }
 
-// A mistake in a *.yml file or in a later YAML document keeps a new node from starting. A
-// node that already has data must still start, because the mistake would otherwise block its upgrade.
-func TestQueueFilesDoNotBlockAnUpgrade(t *testing.T) {
-	for _, files := range []map[string]string{
-		{"compose.yml": "services: {}\n"},
-		{"q.yaml": "maxRetries: 3\n---\nnotes: mine\n"},
-		{"q.yaml": "", "q.yml": ""},
-	} {
-		for _, hasData := range []bool{false, true} {
-			if _, err := readQueues(queueDirectory(t, files), hasData, discardLog); (err == nil) != hasData {
-				t.Errorf("%q with data %v: %v", files, hasData, err)
-			}
-		}
-	}
-}
-
 func TestQueueFilesWithRetrySettings(t *testing.T) {
 	const text = "retryBackoff:\n  initialSeconds: 010\n  maxSeconds: 300\ndeadLetterQueue: 007\nunlimitedRetries: true\n"
-	queues, err := readQueues(queueDirectory(t, map[string]string{"q.yaml": text}), false, discardLog)
+	queues, err := readFiles(queueDirectory(t, map[string]string{"q.yaml": text}), discardLog)
 	if err != nil {
 		t.Fatal(err)
 	}
 	want := fsm.Settings{RetryBackoff: fsm.Backoff{InitialSeconds: 10, MaxSeconds: 300}, DeadLetterQueue: "007", UnlimitedRetries: true}
-	if got := queues[0].Settings; got.To != want || len(differences(got, want)) != 0 || len(differences(got, fsm.Settings{})) != 3 {
+	if got := queues[0].Settings; got.To != want {
 		t.Errorf("read %+v", got)
 	}
 }

@@ -68,6 +68,17 @@ func (n *Node) Notes() map[string]string {
 	return notes
 }
 
+// PeerNames returns the names of the other members, according to this node's own state.
+func (n *Node) PeerNames() (names []string) {
+	if n.raft.Instance() == nil {
+		return nil
+	}
+	for _, id := range n.raft.Peers() {
+		names = append(names, id.Node())
+	}
+	return names
+}
+
 // DiskReserve returns the disk space that must stay free for this node to accept sends.
 func (n *Node) DiskReserve() uint64 { return n.disk.ReservedBytes() }
 

@@ -90,7 +90,8 @@ export class Requests {
       assert(Array.isArray(update), "The losses are missing.");
       return update;
     };
-    return { method: "POST", path: `${this.queue(queue)}/losses`, idempotent: true, read, ...json(settings) };
+    const path = `${this.queue(queue)}/losses`;
+    return { method: "POST", path, idempotent: true, readOnly: true, read, ...json(settings) };
   }
 
   topic(name: string): string {

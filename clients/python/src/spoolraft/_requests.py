@@ -95,7 +95,7 @@ class Requests:
 
     def queue_losses(self, queue: str, settings: Json) -> Request[list[str]]:
         path = f"{self._queue(queue)}/losses"
-        return Request("POST", path, _read_losses, headers=JSON_HEADERS, body=_encode(settings))
+        return Request("POST", path, _read_losses, headers=JSON_HEADERS, body=_encode(settings), read_only=True)
 
     def schedule(self, name: str) -> Request[Json]:
         return Request("GET", self._schedule(name), _read_schedule)

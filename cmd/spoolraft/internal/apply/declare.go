@@ -3,7 +3,6 @@ package apply
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -17,6 +16,7 @@ type Outcome struct {
 	Missing bool     // whether the object did not exist
 	Changes []Change // what differed
 	Taken   bool     // whether this run made the object match its file
+	Twin    string   // the schedule that already has this one's definition, so that the job would run twice
 	Refusal error    // why it cannot be made to match until someone acts
 }
 
@@ -58,7 +58,7 @@ func Declare(ctx context.Context, api *client.Client, files []queuefile.File, is
 // take runs a step, and notes how it went. It returns only temporary errors.
 func (o *Outcome) take(ctx context.Context, api *client.Client, s Step) error {
 	if s.twin != "" {
-		o.Refusal = fmt.Errorf("the same schedule exists as %s: delete that one, or remove this file and restart the node", s.twin)
+		o.Twin = s.twin
 		return nil
 	}
 	err := s.run(ctx, api)

@@ -44,7 +44,7 @@ func (g *lossGuard) check(preview lossPreview, subject string, relevant func(cli
 	case rejectsTheCommand(err):
 		return err
 	case err != nil:
-		return fmt.Errorf("nothing was changed: cannot tell whether %s deletes messages or forgets deduplication keys; to skip this check, add --force: %w", subject, err)
+		return fmt.Errorf("nothing was changed: cannot tell whether this command would delete messages or forget deduplication keys; to skip this check, add --force: %w", err)
 	case len(relevant(all)) > 0:
 		return exit.Usagef("nothing was changed: %s %s; to accept that, add --force", subject, strings.Join(relevant(all), ", and "))
 	}

@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
 	"sync/atomic"
@@ -24,11 +25,12 @@ const (
 // declarer declares the queue files of a starting node, through the planner of spoolraft apply. It declares each
 // content once in the cluster, and then leaves the object to the operator; see [record].
 type declarer struct {
-	member    *cluster.Node
-	name      string
-	directory *queuefile.Directory // nil if the node has none
-	refused   *refusedReport
-	logger    *slog.Logger
+	member  *cluster.Node
+	name    string
+	peers   func() []string // the names of the other members
+	files   []queuefile.File
+	refused *refusedReport
+	logger  *slog.Logger
 
 	api      *client.Client
 	contents []apply.Content
@@ -47,26 +49,26 @@ func (d *declarer) ready() error {
 	return nil
 }
 
-// start declares the files in the background.
-func (d *declarer) start(ctx context.Context, maxPayloadBytes int64) error {
-	if d.directory == nil {
-		d.tried.Store(true)
-		return nil
-	}
-	if err := d.prepare(maxPayloadBytes); err != nil {
+// start declares the files in the background. A node without any only records that.
+func (d *declarer) start(ctx context.Context) error {
+	if err := d.prepare(); err != nil {
 		return err
 	}
 	go d.run(ctx)
 	return nil
 }
 
-func (d *declarer) prepare(maxPayloadBytes int64) (err error) {
-	d.contents = apply.Contents(d.directory.Files)
+func (d *declarer) prepare() (err error) {
+	if len(d.files) == 0 {
+		d.tried.Store(true)
+		return nil
+	}
+	d.contents = apply.Contents(d.files)
 	d.pending = map[apply.Object]string{}
 	for _, c := range d.contents {
 		d.pending[c.Object] = ""
 	}
-	d.api, err = ownAPI(d.member, maxPayloadBytes)
+	d.api, err = ownAPI(d.member)
 	return err
 }
 
@@ -85,6 +87,8 @@ func (d *declarer) run(ctx context.Context) {
 			sleep.For(ctx, max(refusalPause, 10*time.Since(began))) // Reading a large spool takes a while.
 		case !recorded:
 			d.awaitUpgrade(ctx)
+		case len(d.files) == 0:
+			return
 		default:
 			d.logger.Info("recorded the queue files, so a restart declares only what has changed in them")
 			return
@@ -111,11 +115,13 @@ func (d *declarer) round(ctx context.Context) (recorded bool, _ error) {
 	if !r.isKept {
 		return false, nil
 	}
-	r.forgetAllBut(d.name, d.contents)
 	for _, c := range d.contents {
 		if !d.isPending(c) {
 			r.note(d.name, c)
 		}
+	}
+	if len(d.pending) == 0 { // A renamed schedule that waits needs the entry of its former name.
+		r.forgetAllBut(d.name, d.contents, d.peers())
 	}
 	return true, r.save(ctx, d.member, d.logger)
 }
@@ -138,7 +144,7 @@ func (d *declarer) declarePending(ctx context.Context, r *record) error {
 	if len(isNew) == 0 { // The plan then serves only the log, so no client needs to wait for it.
 		d.tried.Store(true)
 	}
-	outcomes, err := apply.Declare(ctx, d.api, d.directory.Files, isNew)
+	outcomes, err := apply.Declare(ctx, d.api, d.files, isNew)
 	if err != nil {
 		return err
 	}
@@ -148,6 +154,9 @@ func (d *declarer) declarePending(ctx context.Context, r *record) error {
 			continue
 		}
 		outcome, differed := outcomes[c.Object]
+		if outcome.Twin != "" && r.mayHaveDeclared(apply.Object{Kind: c.Kind, Name: outcome.Twin}) {
+			outcome.Refusal = fmt.Errorf("the same schedule exists as %s: if you have renamed its file, delete that schedule, and otherwise remove this file and restart the node", outcome.Twin)
+		}
 		if outcome.Refusal != nil {
 			d.logRefusal(c, outcome.Refusal)
 			refused = append(refused, refusedFile{c.File, outcome.Refusal})
@@ -175,6 +184,8 @@ func (d *declarer) logOutcome(c apply.Content, outcome apply.Outcome) {
 	switch {
 	case outcome.Taken:
 		logger.Info("declared a " + c.Kind + " from its file")
+	case outcome.Twin != "":
+		logger.Warn("a schedule was not declared from its file, because the same one exists under another name", "other", outcome.Twin)
 	case outcome.Missing:
 		logger.Warn("a deleted " + c.Kind + " was not created again from its file: remove it from the file, or create it with spoolraft apply")
 	default:

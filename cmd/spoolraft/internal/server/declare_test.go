@@ -22,6 +22,7 @@ type site struct {
 	*testing.T
 	member *cluster.Node
 	api    *client.Client
+	names  []string // of the members
 }
 
 type fileTexts = map[string]string
@@ -29,11 +30,11 @@ type fileTexts = map[string]string
 func newSite(t *testing.T) site {
 	t.Parallel()
 	member := startMember(t)
-	api, err := ownAPI(member, 0)
+	api, err := ownAPI(member)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return site{t, member, api}
+	return site{t, member, api, []string{"n1", "n2", "n3"}}
 }
 
 func (s site) must(_ any, err error) {
@@ -45,16 +46,16 @@ func (s site) must(_ any, err error) {
 
 func (s site) declarer(node string, files fileTexts) *declarer {
 	s.Helper()
-	directory, err := readQueues(queueDirectory(s.T, files), discardLog)
+	read, err := readQueues(queueDirectory(s.T, files), discardLog)
 	s.must(nil, err)
-	return &declarer{member: s.member, name: node, directory: directory, refused: newRefusedReport(node), logger: discardLog}
+	return &declarer{member: s.member, name: node, peers: func() []string { return s.names }, files: read, refused: newRefusedReport(node), logger: discardLog}
 }
 
 // start starts a node's declarer, and waits until the node would be ready.
 func (s site) start(node string, files fileTexts) *declarer {
 	s.Helper()
 	d := s.declarer(node, files)
-	s.must(nil, d.start(s.Context(), 0))
+	s.must(nil, d.start(s.Context()))
 	await.Until(s.T, node+" is ready", func() bool { return d.ready() == nil })
 	return d
 }
@@ -63,7 +64,7 @@ func (s site) start(node string, files fileTexts) *declarer {
 func (s site) restart(node string, files fileTexts) {
 	s.Helper()
 	d := s.declarer(node, files)
-	s.must(nil, d.prepare(0))
+	s.must(nil, d.prepare())
 	d.run(s.Context())
 }
 
@@ -177,7 +178,7 @@ func TestARenamedScheduleFileWaitsForTheOldSchedule(t *testing.T) {
 	renamed := fileTexts{"jobs.yaml": "", "invoices.schedule.yaml": yearly("bill")}
 	for _, state := range []string{"runs", "is paused"} {
 		d := s.declarer("n1", renamed)
-		s.must(nil, d.prepare(0))
+		s.must(nil, d.prepare())
 		s.must(d.round(t.Context()))
 		s.has("while the old schedule "+state, "jobs billing=bill")
 		if got := warningsOf(d); !strings.Contains(got, "invoices.schedule.yaml (the same schedule exists as billing") {
@@ -188,6 +189,29 @@ func TestARenamedScheduleFileWaitsForTheOldSchedule(t *testing.T) {
 	s.must(nil, s.api.DeleteSchedule(t.Context(), "billing"))
 	s.restart("n1", renamed)
 	s.has("after the old schedule was deleted", "jobs invoices=bill")
+}
+
+func TestAScheduleThatAnOperatorHasRenamedStaysAway(t *testing.T) {
+	s := newSite(t)
+	s.must(s.api.CreateQueue(t.Context(), "jobs", client.Settings{}))
+	s.putSchedule("invoices", "bill") // as before the cluster kept a record
+	files := fileTexts{"jobs.yaml": "", "billing.schedule.yaml": yearly("bill")}
+	s.restart("n1", files)
+	s.putSchedule("invoices", "edited")
+	s.restart("n1", files)
+	s.has("after the renamed schedule was changed", "jobs invoices=edited")
+}
+
+func TestARemovedMemberKeepsNoFileFromComingBack(t *testing.T) {
+	s := newSite(t)
+	files := fileTexts{"jobs.yaml": ""}
+	s.restart("n1", files)
+	s.restart("n2", files)
+	s.names = []string{"n1"}
+	s.restart("n1", nil)
+	s.must(nil, s.api.DeleteQueue(t.Context(), "jobs", ""))
+	s.restart("n1", files)
+	s.has("after the file was added again", "jobs")
 }
 
 func TestARefusedFileDelaysNoOtherAndIsTriedAgain(t *testing.T) {
@@ -225,11 +249,10 @@ func TestNodesThatStartTogetherAreAllRecorded(t *testing.T) {
 	for i := range 20 {
 		files[fmt.Sprint("q", i, ".yaml")] = "deadLetterQueue: jobs"
 	}
-	names := []string{"n1", "n2", "n3"}
 	var nodes sync.WaitGroup
-	for _, name := range names {
+	for _, name := range s.names {
 		d := s.declarer(name, files)
-		s.must(nil, d.prepare(0))
+		s.must(nil, d.prepare())
 		nodes.Go(func() { d.run(t.Context()) })
 	}
 	nodes.Wait()
@@ -239,7 +262,7 @@ func TestNodesThatStartTogetherAreAllRecorded(t *testing.T) {
 	for _, shard := range r.shards {
 		for key, e := range shard {
 			objects++
-			if got := slices.Sorted(maps.Keys(e.Nodes)); !slices.Equal(got, names) {
+			if got := slices.Sorted(maps.Keys(e.Nodes)); !slices.Equal(got, s.names) {
 				t.Errorf("%s is recorded for %q", key, got)
 			}
 		}
@@ -262,8 +285,8 @@ func TestEachDeploymentIsDeclaredExactlyOnce(t *testing.T) {
 			if r.isNew(node, c) {
 				declared = append(declared, digest)
 			}
-			r.forgetAllBut(node, []apply.Content{c})
 			r.note(node, c)
+			r.forgetAllBut(node, []apply.Content{c}, slices.Collect(maps.Keys(files)))
 			files[node] = digest
 		}
 		nodes := func() []string { return slices.Sorted(maps.Keys(files)) }
@@ -299,7 +322,7 @@ func TestEachDeploymentIsDeclaredExactlyOnce(t *testing.T) {
 
 // Another digest would make every file look changed after an upgrade.
 func TestTheStoredDigestsStayTheSame(t *testing.T) {
-	files, err := readFiles(queueDirectory(t, fileTexts{
+	files, err := readQueues(queueDirectory(t, fileTexts{
 		"jobs.yaml":       "{maxRetries: 3, deadLetterQueue: dead, retryBackoff: {initialSeconds: 1, maxSeconds: 9}, recvRateLimit: {intervalMicros: 10, burst: 2}, coalesce: throttle}",
 		"t.topic.yaml":    "subscriptions: {jobs: {filter: {type: [paid], amount: [1]}}}",
 		"s.schedule.yaml": yearly("a") + "startAt: 2030-01-01T00:00:00Z\nattributes: {b: c}",

@@ -86,9 +86,16 @@ func (r *record) note(node string, c apply.Content) {
 	r.shards[name][key] = e
 }
 
-// forgetAllBut records that a node has no other contents. An object that is in no node's files is forgotten, so
-// a file that is added again counts as new.
-func (r *record) forgetAllBut(node string, contents []apply.Content) {
+// mayHaveDeclared reports false if an object is known to come from no node's file.
+func (r *record) mayHaveDeclared(o apply.Object) bool {
+	name, key := placeOf(o)
+	_, found := r.shards[name][key]
+	return found || !r.isKept
+}
+
+// forgetAllBut records that a node has no other contents, and that only these peers are left beside it. An object
+// that is in no member's files is forgotten, so a file that is added again counts as new.
+func (r *record) forgetAllBut(node string, contents []apply.Content, peers []string) {
 	kept := map[string]bool{}
 	for _, c := range contents {
 		_, key := placeOf(c.Object)
@@ -96,9 +103,12 @@ func (r *record) forgetAllBut(node string, contents []apply.Content) {
 	}
 	for _, s := range r.shards {
 		for key, e := range s {
-			if !kept[key] {
-				delete(e.Nodes, node)
-			}
+			maps.DeleteFunc(e.Nodes, func(name, _ string) bool {
+				if name == node {
+					return !kept[key]
+				}
+				return !slices.Contains(peers, name)
+			})
 			if len(e.Nodes) == 0 {
 				delete(s, key)
 			}

@@ -233,7 +233,7 @@ func storedNodes(data string) (count int) {
 
 // start starts one node for each set of listeners. If a node fails, the error is returned together with
 // the nodes that are already running.
-func (c devConfig) start(ctx context.Context, listeners []apiListeners, data string, queues *queuefile.Directory, logs devLogs, injector *faults.Injector) ([]*node, error) {
+func (c devConfig) start(ctx context.Context, listeners []apiListeners, data string, queues []queuefile.File, logs devLogs, injector *faults.Injector) ([]*node, error) {
 	limit := budget.Find(0)
 	hub, memory := discovery.NewHub(), budget.Start(limit)
 	sqs := sqsAPI(c.sqs)

@@ -68,8 +68,8 @@ type nodeConfig struct {
 	further  []prometheus.Collector // metrics in addition to the node's own
 	egress   host.Egress            // the servers that channels may connect to
 	dev      bool                   // whether this is a development node
-	queues   *queuefile.Directory   // nil if the node has none
-	trial    bool                   // whether this is the only node of a development cluster
+	queues   []queuefile.File
+	trial    bool // whether this is the only node of a development cluster
 
 	// These loggers get what concerns the users' programs, and their queue files. They default to the cluster's logger.
 	programLog, fileLog *slog.Logger
@@ -96,7 +96,7 @@ func startNode(ctx context.Context, all nodeConfig, at ...apiListener) (*node, e
 		return nil, fmt.Errorf("the node could not start: %w", err)
 	}
 	n := &node{cluster: member, traces: traces, broken: make(chan error, len(at)), logger: config.Logger}
-	n.files = &declarer{member: member, name: config.NodeID, directory: all.queues, refused: refused, logger: fileLog}
+	n.files = &declarer{member: member, name: config.NodeID, peers: member.PeerNames, files: all.queues, refused: refused, logger: fileLog}
 	n.channels = host.Start(host.Config{
 		Node: member, Stores: map[string]channel.OpenStore{channel.BackendRedis: redis.Open}, Kafka: kafka.Within(config.Memory), Name: config.NodeID,
 		InMemory: all.trial, Egress: all.egress, Open: all.dev, Isolated: member.Isolated(), Logger: programLog, Tracer: config.Tracer,
@@ -110,7 +110,7 @@ func startNode(ctx context.Context, all nodeConfig, at ...apiListener) (*node, e
 	api.Starting = n.files.ready
 	handler, err := newAPI(api, slices.Concat(member.Collectors(), n.channels.Collectors(), schedules.Collectors(), refused.collectors(), all.further))
 	if err == nil {
-		err = n.files.start(ctx, api.MaxPayloadBytes)
+		err = n.files.start(scheduling)
 	}
 	if err == nil {
 		err = apiListeners(at).open()

@@ -12,8 +12,8 @@ import (
 
 // ownAPI returns a client with which a node calls itself. Its server has no listener, so it needs no API key, and
 // its requests are not mistaken for those of the users in metrics, logs and fault rules.
-func ownAPI(member *cluster.Node, maxPayloadBytes int64) (*client.Client, error) {
-	server, err := httpapi.New(httpapi.Config{Broker: member, AnyKey: true, MaxPayloadBytes: maxPayloadBytes})
+func ownAPI(member *cluster.Node) (*client.Client, error) {
+	server, err := httpapi.New(httpapi.Config{Broker: member, AnyKey: true})
 	if err != nil {
 		return nil, err
 	}

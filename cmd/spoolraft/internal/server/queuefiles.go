@@ -8,11 +8,12 @@ import (
 
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/queuefile"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/settings"
+	"github.com/spoolraft/spoolraft/internal/filter"
 )
 
-// readQueues reads the files in a directory, or in settings.DefaultQueues if directory is "". It returns nil if the
-// node has no such directory, and logs each file that it skips.
-func readQueues(directory string, logger *slog.Logger) (*queuefile.Directory, error) {
+// readQueues reads the files in a directory, or in settings.DefaultQueues if directory is "". It logs each file
+// that it skips, and each doubtful filter.
+func readQueues(directory string, logger *slog.Logger) ([]queuefile.File, error) {
 	found, err := queuefile.ReadDirectory(cmp.Or(directory, settings.DefaultQueues))
 	if directory == "" && errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -26,5 +27,18 @@ func readQueues(directory string, logger *slog.Logger) (*queuefile.Directory, er
 	if len(found.Mistakes) > 0 {
 		return nil, settings.Errorf("%v", found.Mistakes[0])
 	}
-	return &found, nil
+	for _, file := range found.Files {
+		if file.Topic != nil {
+			logDoubtfulFilters(file, logger)
+		}
+	}
+	return found.Files, nil
+}
+
+func logDoubtfulFilters(file queuefile.File, logger *slog.Logger) {
+	for _, s := range file.Topic.Subscriptions {
+		if f, err := filter.Parse(s.Filter, filter.ScopeOf(s.FilterOnPayload)); err == nil && len(f.Warnings()) > 0 {
+			logger.Warn("a filter in a topic's file may never match", "topic", file.Name, "queue", s.Queue, "file", file.Path, "warnings", f.Warnings())
+		}
+	}
 }

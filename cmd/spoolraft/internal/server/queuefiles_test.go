@@ -7,19 +7,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/queuefile"
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
 var discardLog = slog.New(slog.DiscardHandler)
-
-func readFiles(directory string, logger *slog.Logger) ([]queuefile.File, error) {
-	found, err := readQueues(directory, logger)
-	if err != nil {
-		return nil, err
-	}
-	return found.Files, nil
-}
 
 func TestQueueFiles(t *testing.T) {
 	for _, test := range []struct{ name, text, fault string }{
@@ -47,7 +38,7 @@ func TestQueueFiles(t *testing.T) {
 			if err := os.WriteFile(filepath.Join(dir, test.name), []byte(test.text), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			queues, err := readFiles(dir, discardLog)
+			queues, err := readQueues(dir, discardLog)
 			if test.fault != "" {
 				if err == nil || !strings.HasPrefix(err.Error(), filepath.Join(dir, test.fault)) {
 					t.Errorf("%v, want %s", err, test.fault)
@@ -65,7 +56,7 @@ func TestQueueFiles(t *testing.T) {
 			}
 		})
 	}
-	if _, err := readFiles(filepath.Join(t.TempDir(), "none"), discardLog); err == nil {
+	if _, err := readQueues(filepath.Join(t.TempDir(), "none"), discardLog); err == nil {
 		t.Error("a directory that was named is missing, without a word")
 	}
 }
@@ -83,7 +74,7 @@ func queueDirectory(t *testing.T, files map[string]string) string {
 func TestQueueFilesAreReadAsWritten(t *testing.T) {
 	const clean = "maxRetries: 9\nleaseTimeoutSeconds: 600\n"
 	var log strings.Builder
-	queues, err := readFiles(queueDirectory(t, map[string]string{
+	queues, err := readQueues(queueDirectory(t, map[string]string{
 		"short.yml": clean, "upper.YAML": clean, "notepad.yaml.txt": clean, ".hidden": "",
 		"zeros.yaml":     "maxRetries: 09\nleaseTimeoutSeconds: 0600\n",
 		"documents.yaml": "---\nmaxRetries: 9\n---\n---\nleaseTimeoutSeconds: 600\n",
@@ -104,7 +95,7 @@ func TestQueueFilesAreReadAsWritten(t *testing.T) {
 
 func TestQueueFilesWithRetrySettings(t *testing.T) {
 	const text = "retryBackoff:\n  initialSeconds: 010\n  maxSeconds: 300\ndeadLetterQueue: 007\nunlimitedRetries: true\n"
-	queues, err := readFiles(queueDirectory(t, map[string]string{"q.yaml": text}), discardLog)
+	queues, err := readQueues(queueDirectory(t, map[string]string{"q.yaml": text}), discardLog)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,7 +7,7 @@ import (
 )
 
 func TestScheduleFilesAreReadAsWritten(t *testing.T) {
-	files, err := readFiles(queueDirectory(t, map[string]string{
+	files, err := readQueues(queueDirectory(t, map[string]string{
 		"a.Schedule.yml": "everySeconds: 0600\nqueue: 007\npayload: 1.50\npriority: 7\n---\nattributes: {full: True, day: 2026-01-02}\n",
 		"a.yaml":         "",
 	}), discardLog)
@@ -29,7 +29,7 @@ func TestMistakesInScheduleFiles(t *testing.T) {
 		"everySeconds: 1\npayload: {\"a\": 1}": ":3: The field payload must be a string",
 	} {
 		dir := queueDirectory(t, map[string]string{"s.schedule.yaml": "queue: q\n" + text})
-		_, err := readFiles(dir, discardLog)
+		_, err := readQueues(dir, discardLog)
 		if err == nil || !strings.HasPrefix(err.Error(), filepath.Join(dir, "s.schedule.yaml")) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %s", text, err, want)
 		}

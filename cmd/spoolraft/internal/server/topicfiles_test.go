@@ -1,6 +1,7 @@
 package server
 
 import (
+	"log/slog"
 	"path/filepath"
 	"reflect"
 	"strings"
@@ -11,7 +12,7 @@ import (
 )
 
 func TestTopicFilesAreReadAsWritten(t *testing.T) {
-	files, err := readFiles(queueDirectory(t, map[string]string{
+	files, err := readQueues(queueDirectory(t, map[string]string{
 		"orders.Topic.yml": `
 dedupWindowSeconds: 0600
 subscriptions:
@@ -48,6 +49,15 @@ requireMatch: true
 	}
 }
 
+func TestADoubtfulFilterInAFileIsLogged(t *testing.T) {
+	var log strings.Builder
+	dir := queueDirectory(t, map[string]string{"t.topic.yaml": `subscriptions: {plain: , billing: {filter: {type: ["order.*"]}}}`})
+	_, err := readQueues(dir, slog.New(slog.NewTextHandler(&log, nil)))
+	if err != nil || strings.Count(log.String(), "\n") != 1 || !strings.Contains(log.String(), "wildcard") {
+		t.Errorf("got %v, and the log %s", err, &log)
+	}
+}
+
 func TestMistakesInTopicFiles(t *testing.T) {
 	const billing = "subscriptions:\n  billing:\n"
 	for text, want := range map[string]string{
@@ -67,11 +77,11 @@ func TestMistakesInTopicFiles(t *testing.T) {
 		billing + "    filter: {<<: {type: [paid]}}\n":       ":3: a name must be plain text",
 	} {
 		dir := queueDirectory(t, map[string]string{"t.topic.yaml": text})
-		if _, err := readFiles(dir, discardLog); err == nil || !strings.HasPrefix(err.Error(), filepath.Join(dir, "t.topic.yaml")+want) {
+		if _, err := readQueues(dir, discardLog); err == nil || !strings.HasPrefix(err.Error(), filepath.Join(dir, "t.topic.yaml")+want) {
 			t.Errorf("%q: got %v, want %s", text, err, want)
 		}
 	}
-	_, err := readFiles(queueDirectory(t, map[string]string{"t.topic.yaml": "", "t.TOPIC.yml": ""}), discardLog)
+	_, err := readQueues(queueDirectory(t, map[string]string{"t.topic.yaml": "", "t.TOPIC.yml": ""}), discardLog)
 	if err == nil || !strings.Contains(err.Error(), "declare the same topic") {
 		t.Errorf("two files for one topic: %v", err)
 	}

@@ -155,12 +155,21 @@ type batch struct {
 	effect func(i int) effect
 	group  func(i int) string // identifies the item's group; returns "" for an item without one
 	call   func(items []int) call
-	stores bool // whether the items are messages
+	stores bool        // whether the items are messages
+	shared sharedBatch // nil if all items have the same caller
 
 	send  *sendCall // the call of the current part, if the items are messages
 	first int       // the first item of that part
 
 	failedGroups map[string]bool // groups with an item that failed and will not be retried
+}
+
+// sharedBatch follows the attempts at a batch whose items have callers of their own. Its methods get ascending items,
+// and return those whose callers still wait.
+type sharedBatch interface {
+	beginAttempt(items []int) []int
+	// endAttempt says that the outcomes of all items but those to repeat are final.
+	endAttempt(outcomes []itemOutcome, repeat []int, send *sendCall) []int
 }
 
 // beginCall makes the items one call, if they are messages. The caller must end it.
@@ -196,7 +205,7 @@ func (c *Client) runBatch(ctx context.Context, n int, b batch) ([]itemOutcome, e
 	for len(left) > 0 {
 		part, _ := b.part(left, c.batchBytes.get(), &c.proxyLimit)
 		left = left[len(part):]
-		if e := c.runPart(ctx, b, part, outcomes); e != nil {
+		if e := c.runPart(ctx, c.newAttemptSchedule(), b, part, outcomes); e != nil {
 			for _, i := range left {
 				outcomes[i].err = &Error{Outcome: Failed, Status: e.Status, RetryAfter: e.RetryAfter, cause: e.cause,
 					Message: "Not sent, because an earlier request of the batch failed: " + e.Message}
@@ -216,16 +225,21 @@ var (
 
 // runPart sends the items of one request, and retries those that fail temporarily. It returns
 // an error if it gave up because the request kept failing as a whole.
-func (c *Client) runPart(ctx context.Context, b batch, items []int, outcomes []itemOutcome) *Error {
+func (c *Client) runPart(ctx context.Context, p *attemptSchedule, b batch, items []int, outcomes []itemOutcome) *Error {
 	for _, i := range items {
 		outcomes[i].err = errNotSent
 	}
 	b.beginCall(c, items)
 	defer b.send.end()
 	items = b.withoutFailedGroups(items, outcomes)
-	p := c.newAttemptSchedule()
 	p.send = b.send
-	for len(items) > 0 {
+	for {
+		if b.shared != nil {
+			items = b.shared.beginAttempt(items)
+		}
+		if len(items) == 0 {
+			return nil
+		}
 		limit := maxBatchBytes
 		if p.attempts > 1 { // The request may have been too large for the link.
 			limit = c.batchBytes.get()
@@ -262,6 +276,12 @@ func (c *Client) runPart(ctx context.Context, b batch, items []int, outcomes []i
 			repeat = append(repeat, i)
 			late = late || outcomes[i].unknown && time.Since(p.start) > c.config.RetryFor
 		}
+		if b.shared != nil {
+			repeat = b.shared.endAttempt(outcomes, repeat, b.send)
+		}
+		if len(repeat) == 0 {
+			return nil
+		}
 		if late || last != nil && !p.next(ctx, last) {
 			for _, i := range repeat {
 				b.failGroup(i)
@@ -270,7 +290,6 @@ func (c *Client) runPart(ctx context.Context, b batch, items []int, outcomes []i
 		}
 		items = repeat
 	}
-	return nil
 }
 
 // withoutFailedGroups removes the items that must not be sent any more.

@@ -19,6 +19,7 @@ import (
 // decides when each handler returns and when each settlement request gets its response. Message n has the
 // lease "n".
 type fakeQueue struct {
+	batched  sync.Map // the leases that have been in a batch
 	t        *testing.T
 	requests chan settleRequest
 	reports  chan string // the leases of the deliveries that had errors
@@ -82,8 +83,10 @@ func (q *fakeQueue) RoundTrip(r *http.Request) (*http.Response, error) {
 	case "settle-batch":
 		body, _ := io.ReadAll(r.Body)
 		leases, _ := readBatch(body, batchSettles, func(s *scan) string { return string(s.text[1:]) })
-		if len(leases) == 1 {
-			q.t.Error("a lone settlement was sent as a batch")
+		for _, lease := range leases {
+			if _, isRetry := q.batched.LoadOrStore(lease, true); len(leases) == 1 && !isRetry {
+				q.t.Error("a lone settlement was sent as a batch")
+			}
 		}
 		statuses := q.awaitStatuses(r, leases)
 		_, _ = w.Write(appendBatch(nil, batchOutcomes, indexes(len(leases)), func(b []byte, i int) []byte {

@@ -86,31 +86,38 @@ func (c *Client) inSpool(path string) string {
 // outcome, the error's outcome is also [Unknown], because that attempt may have taken effect or may still
 // do so.
 func (c *Client) do(ctx context.Context, k call) (*response, error) {
-	p := c.newAttemptSchedule()
-	p.send = k.send
-	a, err := c.attempt(ctx, p, k)
-	return c.retry(ctx, p, k, a, err)
+	return c.doWithin(ctx, c.newAttemptSchedule(), k, attemptLog{})
 }
 
-// retry is [Client.do] for a request whose first attempt has had the result a or err.
-func (c *Client) retry(ctx context.Context, p *attemptSchedule, k call, a *response, err *Error) (*response, error) {
-	var attempts attemptLog
-	for err != nil {
+// doWithin is [Client.do] for a request that may have had attempts as a part of another.
+func (c *Client) doWithin(ctx context.Context, p *attemptSchedule, k call, attempts attemptLog) (*response, error) {
+	defer p.releaseTurn()
+	p.send = k.send
+	for {
+		a, err := c.attempt(ctx, p, k)
+		if err == nil {
+			a.attempts = p.attempts
+			return a, nil
+		}
 		attempts.record(err, p)
 		k.send.noteFailure(err)
 		callerHandles := k.ownRateWait && err.Kind == RateLimited
 		if !c.again(err, k.effect, k.send) || callerHandles || !p.next(cmp.Or(k.retrying, ctx), err) {
-			if err.Kind == DedupClaimed {
-				err.lease = k.header.Get(headerLease)
-			}
-			noteLeaseError(ctx, k.header.Get(headerLease), err)
-			c.noteNoRoom(ctx, k.header.Get(headerLease), err)
-			return nil, gaveUp(err, p.attempts, attempts.unknown)
+			return nil, c.giveUp(ctx, k, err, p.attempts, attempts)
 		}
-		a, err = c.attempt(ctx, p, k)
 	}
-	a.attempts = p.attempts
-	return a, nil
+}
+
+// giveUp returns the error of a request whose last attempt has failed with e, and tells the consumer that it concerns.
+func (c *Client) giveUp(ctx context.Context, k call, e *Error, attempts int, log attemptLog) *Error {
+	lease := k.header.Get(headerLease)
+	noteLeaseError(ctx, lease, e)
+	c.noteNoRoom(ctx, lease, e)
+	last := gaveUp(e, attempts, log.unknown)
+	if e.Kind == DedupClaimed {
+		last.lease = lease
+	}
+	return last
 }
 
 const paramRepeatable = "repeatable"
@@ -180,6 +187,14 @@ type attemptSchedule struct {
 	// part of a round over the nodes.
 	shortcut bool
 	send     *sendCall // nil unless the request stores messages
+	endTurn  func()    // set while the request has a turn of a [sharer]
+}
+
+func (p *attemptSchedule) releaseTurn() {
+	if p.endTurn != nil {
+		p.endTurn()
+		p.endTurn = nil
+	}
 }
 
 func (c *Client) newAttemptSchedule() *attemptSchedule {
@@ -191,6 +206,9 @@ func (c *Client) newAttemptSchedule() *attemptSchedule {
 // consists of one attempt at each node. The client fails over within a round without a pause, and pauses
 // between rounds. If retries are off, there is only one round.
 func (p *attemptSchedule) next(ctx context.Context, e *Error) bool {
+	if !shouldFailOver(e) { // In an outage the request keeps its turn, so that new operations gather.
+		p.releaseTurn()
+	}
 	var wait time.Duration
 	tried := p.attempts
 	if p.shortcut {

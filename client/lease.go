@@ -179,14 +179,14 @@ func (l *keptLease) settle(s Settle) {
 	}
 }
 
-// trySettle is like [Client.Settle], but shares its first attempt with the consumer's other settlements.
+// trySettle is like [Client.Settle], but shares a request with the consumer's other settlements.
 func (l *keptLease) trySettle(ctx context.Context, s Settle) error {
 	p := l.client.newAttemptSchedule()
-	first := l.run.settlements.share(ctx, p, operation[Settle]{item: s, batch: l.client.settleBatch})
-	if first.succeeded() {
+	shared := l.run.settlements.share(ctx, l.client, operation[Settle]{item: s, batch: l.client.settleBatch})
+	if shared.succeeded() {
 		return nil
 	}
-	_, err := l.client.resume(ctx, p, l.client.settleCall(s), first)
+	_, err := l.client.complete(ctx, p, l.client.settleCall(s), shared)
 	return err
 }
 

@@ -206,17 +206,17 @@ func (c *Client) sendShared(ctx context.Context, path string, m Message) (Sent, 
 	if m.effect() == once {
 		lane += " with keys" // Only such a request may leave a silent node early.
 	}
-	first := c.sends.share(ctx, p, operation[Message]{
+	shared := c.sends.share(ctx, c, operation[Message]{
 		lane: lane, item: own, size: m.size(),
 		batch: func(messages []Message) batch { return messageBatch(path+"-batch", messages) },
 	})
-	if first.succeeded() {
-		return Sent{ID: first.outcome.id, Duplicate: m.isDuplicate(first.outcome.status), Attempts: 1}, nil
+	if shared.succeeded() {
+		return Sent{ID: shared.outcome.id, Duplicate: m.isDuplicate(shared.outcome.status), Attempts: shared.outcome.attempts}, nil
 	}
 	k := m.call(path)
 	k.send = c.beginSend(k.effect == once)
 	defer k.send.end()
-	return m.sent(c.resume(ctx, p, k, first))
+	return m.sent(c.complete(ctx, p, k, shared))
 }
 
 // send posts a message to the send path of a queue or the publish path of a topic.

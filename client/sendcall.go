@@ -19,12 +19,16 @@ const (
 
 	// ticketPause keeps a client from asking before every send if a proxy blocks the request for a ticket.
 	ticketPause = 250 * time.Millisecond
+	// ticketLife is how long a ticket is used. With an older one, other clients may have pushed the table of calls so
+	// far that the cluster would not recognize a retry.
+	ticketLife = time.Second
 )
 
 // sessions holds what a client needs to name its calls.
 type sessions struct {
 	mu        sync.Mutex
 	ticket    string
+	received  time.Time // by the wall clock, which also runs while the machine is suspended
 	notBefore time.Time // of the next request for a ticket
 	free      []session
 }
@@ -56,17 +60,28 @@ func (s *sessions) release(free session) {
 func (s *sessions) current() (ticket string, ask bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.ticket, s.ticket == "" && !time.Now().Before(s.notBefore)
+	isFresh := s.ticket != "" && time.Since(s.received).Abs() < ticketLife
+	return s.ticket, !isFresh && !time.Now().Before(s.notBefore)
 }
 
-// setTicket records the ticket that a node has issued, or "" if it has none.
-func (s *sessions) setTicket(ticket string) {
+// setTicket records the ticket that a node has issued. After "", the earlier ticket stays in use. It returns the latest one.
+func (s *sessions) setTicket(ticket string) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.ticket = ticket
 	if ticket == "" {
 		s.notBefore = time.Now().Add(ticketPause)
+		return s.ticket
 	}
+	s.ticket = ticket
+	s.received = time.Now().Round(0)
+	return ticket
+}
+
+// dropTicket forgets a ticket that the cluster has refused.
+func (s *sessions) dropTicket() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.ticket = ""
 }
 
 // sendCall is the state of a send, a publish or one part of a batch of them. All attempts have the same name. The first
@@ -96,15 +111,18 @@ func (s *sendCall) end() {
 	}
 }
 
-func (s *sendCall) currentName() string {
+// handOver returns the name for a message that continues alone. The session is not used again, because its next call
+// would replace the record on which that message relies.
+func (s *sendCall) handOver() string {
 	if s == nil {
 		return ""
 	}
+	s.session = session{name: rand.Text()}
 	return s.name
 }
 
 // isNamed reports whether the cluster would recognize a repeat of the latest attempt by its name.
-func (s *sendCall) isNamed() bool { return s.currentName() != "" }
+func (s *sendCall) isNamed() bool { return s != nil && s.name != "" }
 
 // needsNoWindow reports whether a retry is safe however late it comes.
 func (s *sendCall) needsNoWindow() bool {
@@ -172,12 +190,11 @@ func (c *Client) ticket(ctx context.Context, p *attemptSchedule, patient bool) (
 	})
 	switch {
 	case err == nil:
-		ticket = a.header.Get(headerTicket)
+		return c.sessions.setTicket(a.header.Get(headerTicket)), nil
 	case err.Status == 0, busy(err.Status) && err.Status != http.StatusNotImplemented:
 		return "", err
 	}
-	c.sessions.setTicket(ticket) // After a refusal, the send goes ahead, because a proxy may forward only some paths.
-	return ticket, nil
+	return c.sessions.setTicket(""), nil // After a refusal, the send goes ahead, because a proxy may forward only some paths.
 }
 
 func listsFeatures(a *response) bool {
@@ -191,6 +208,7 @@ func (c *Client) noteTicket(a *response, err *Error) {
 	case err == nil && a.header.Get(headerTicket) != "":
 		c.sessions.setTicket(a.header.Get(headerTicket))
 	case err != nil && err.Kind == CallForgotten:
+		c.sessions.dropTicket()
 		c.sessions.setTicket(err.ticket)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 )
 
 // heldLane is a sharer whose turns are all taken, so that further settlements gather. Their requests go to a [fakeQueue].
@@ -30,7 +31,7 @@ func newHeldLane(t *testing.T) *heldLane {
 func (l *heldLane) ack(ctx context.Context, lease string) <-chan share {
 	result := make(chan share, 1)
 	go func() {
-		result <- l.share(ctx, l.c.newAttemptSchedule(), operation[Settle]{item: Settle{Op: OpAck, Lease: lease}, batch: l.c.settleBatch})
+		result <- l.share(ctx, l.c, operation[Settle]{item: Settle{Op: OpAck, Lease: lease}, batch: l.c.settleBatch})
 	}()
 	synctest.Wait()
 	return result
@@ -95,6 +96,52 @@ func TestCallersWithShortDeadlinesLeaveASilentNode(t *testing.T) {
 			if got := <-hosts; got != want {
 				t.Errorf("the request went to %s, want %s", got, want)
 			}
+		}
+	})
+}
+
+func TestAnOldTicketIsRenewedAndOutlastsARefusal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var s sessions
+		want := func(when, ticket string, ask bool) {
+			t.Helper()
+			if got, asks := s.current(); got != ticket || asks != ask {
+				t.Errorf("%s, the ticket is %q, and asking is %v", when, got, asks)
+			}
+		}
+		s.setTicket("first")
+		want("at once", "first", false)
+		time.Sleep(ticketLife)
+		want("after a rest", "first", true)
+		s.setTicket("")
+		want("after a refusal", "first", false)
+		time.Sleep(ticketPause)
+		want("after the pause", "first", true)
+	})
+}
+
+func TestAMemberThatLeavesBetweenAttemptsIsNotRepeated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newHeldLane(t)
+		ctx, leave := context.WithCancel(t.Context())
+		done, leaving, patient := l.ack(t.Context(), "done"), l.ack(ctx, "leaving"), l.ack(t.Context(), "patient")
+		l.ack(t.Context(), "other")
+		l.endTurns()
+		const busy = http.StatusTooManyRequests
+		l.wantRequests(4)[0].statuses <- map[string]int{"leaving": busy, "patient": busy, "other": busy}
+		synctest.Wait()
+		if len(done) == 0 || len(l.lanes) != 0 {
+			t.Error("the retry holds up a member that is done, or keeps its turn without an outage")
+		}
+		leave()
+		if outcome := (<-leaving).outcome; outcome.unknown || !errors.Is(outcome.err, Refused) {
+			t.Errorf("a refused operation got %+v", outcome)
+		}
+		time.Sleep(maxPause)
+		second := l.wantRequests(2)[0]
+		close(second.statuses)
+		if result := <-patient; !result.succeeded() || !slices.Equal(second.leases, []string{"patient", "other"}) {
+			t.Errorf("the retry had %v, and gave %+v", second.leases, result)
 		}
 	})
 }

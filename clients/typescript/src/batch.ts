@@ -25,12 +25,31 @@ interface Traits {
   group?: string;
 }
 
-interface Item<T> extends Traits {
+export interface Item<T> extends Traits {
   value: T;
   /** Its position in the call of its part. */
   position: number;
   history: History;
   result?: Success | SpoolraftError;
+}
+
+/** Follows the attempts at a batch whose values have callers of their own. */
+export interface Callers<T> {
+  /** Returns the items whose callers still wait. */
+  awaited(items: Item<T>[]): Item<T>[];
+  beginAttempt(): void;
+  /** Returns false if the attempt was called off before it left. */
+  endAttempt(): boolean;
+  /** Says that an item has failed, and may be retried. */
+  repeat(item: Item<T>): void;
+  /** Says that an item's result is final. */
+  finish(item: Item<T>, failure: Failure | undefined, send: SendCall | undefined): void;
+}
+
+interface Messages<T> {
+  /** Returns a smaller form of the request for one message, if there is any. */
+  single(value: T): Request<Outcomes> | undefined;
+  callers?: Callers<T>;
 }
 
 export function outcomeAt(outcomes: Outcomes | Failure, index: number): Success | Failure {
@@ -47,7 +66,7 @@ export function fitting<T extends { size: number }>({ proxyLimit }: Transport, i
 }
 
 /** Makes later requests smaller than one that a proxy has refused. */
-export function noteTooLarge(transport: Transport, items: { size: number }[]): void {
+function noteTooLarge(transport: Transport, items: { size: number }[]): void {
   const weight = items.reduce((sum, item) => sum + item.size + ITEM_WEIGHT, 0);
   transport.proxyLimit = Math.min(transport.proxyLimit, weight / 2);
 }
@@ -60,8 +79,8 @@ export class Batch<T> {
     private readonly transport: Transport,
     private readonly build: Build<T>,
     private readonly limits: Limits,
-    /** It is set if the values are messages. `single` returns a smaller form of the request for one, if there is any. */
-    private readonly messages?: { single(value: T): Request<Outcomes> | undefined },
+    /** It is set if the values are messages. */
+    private readonly messages?: Messages<T>,
   ) {}
 
   async run(values: T[], traits?: (value: T) => Traits): Promise<(Success | SpoolraftError)[]> {
@@ -99,11 +118,16 @@ export class Batch<T> {
   async #runPart(part: Item<T>[], send?: SendCall): Promise<SpoolraftError | undefined> {
     const { transport } = this;
     const pace = transport.pace(this.limits);
+    const callers = this.messages?.callers;
     let pending = this.#withoutFailedGroups(part);
-    while (pending.length > 0) {
+    for (;;) {
+      pending = callers?.awaited(pending) ?? pending;
+      if (pending.length === 0) return undefined;
       // A request that has failed may have been too large for the link.
       const sent = fitting(transport, pending, pace.attempts === 1 ? Infinity : transport.batchBytes.size);
+      callers?.beginAttempt();
       const outcomes = await this.#attempt(sent, pace, send);
+      if (callers?.endAttempt() === false) continue;
       if (outcomes instanceof Failure && outcomes.tooLargeForProxy && sent.length > 1) {
         noteTooLarge(transport, sent);
         continue;
@@ -117,7 +141,6 @@ export class Batch<T> {
         return outcomes instanceof Failure ? outcomes.error : undefined;
       }
     }
-    return undefined;
   }
 
   async #attempt(items: Item<T>[], pace: Pace, send?: SendCall): Promise<Outcomes | Failure> {
@@ -146,14 +169,17 @@ export class Batch<T> {
     for (const [i, item] of items.entries()) {
       const outcome = outcomeAt(outcomes, i);
       item.result = outcome instanceof Failure ? item.history.record(outcome, pace) : outcome;
-      if (!(outcome instanceof Failure) || this.#failedGroups.has(item.group)) continue;
-      if (outcome.mayRetry(item.idempotent, send)) {
+      const failure = outcome instanceof Failure ? outcome : undefined;
+      if (failure && this.#failedGroups.has(item.group)) continue;
+      const mayRetry = failure?.mayRetry(item.idempotent, send);
+      const followsRetry = failure?.error.kind === "predecessor_failed" && last !== undefined;
+      if (mayRetry) last = failure;
+      if (mayRetry || followsRetry) {
         repeat.push(item);
-        last = outcome;
-      } else if (outcome.error.kind === "predecessor_failed" && last) {
-        repeat.push(item); // Its predecessor is being retried.
-      } else if (item.group) {
-        this.#failedGroups.add(item.group);
+        this.messages?.callers?.repeat(item);
+      } else {
+        if (failure && item.group) this.#failedGroups.add(item.group);
+        this.messages?.callers?.finish(item, failure, send);
       }
     }
     return { repeat, last };

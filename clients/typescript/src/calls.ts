@@ -3,11 +3,13 @@
 
 import { randomUUID } from "node:crypto";
 import { OutcomeUnknownError, type SpoolraftError } from "./errors.js";
-import { now } from "./time.js";
+import { now, stopwatch } from "./time.js";
 
 export const FORGOTTEN = "call_forgotten";
 // Keeps a client from asking before every send if a proxy blocks the request for a ticket.
 const TICKET_PAUSE = 250;
+// With an older ticket, other clients may have pushed the table of calls so far that a retry would not be recognized.
+const TICKET_LIFE = 1000;
 
 /** Makes one call at a time. The cluster remembers only its latest. */
 class Session {
@@ -18,17 +20,29 @@ class Session {
 /** Holds what a client needs to name its calls. */
 export class Sessions {
   ticket: string | undefined;
+  #age = () => Infinity;
   #notBefore = -Infinity;
   readonly #free: Session[] = [];
 
   get wantsTicket(): boolean {
-    return !this.ticket && now() >= this.#notBefore;
+    const isFresh = this.ticket !== undefined && this.#age() < TICKET_LIFE;
+    return !isFresh && now() >= this.#notBefore;
   }
 
-  /** Records the ticket that a node has issued, or that it has none. */
+  /** Records the ticket that a node has issued. If it has none, the earlier one stays in use. */
   setTicket(ticket: string | undefined): void {
-    this.ticket = ticket;
-    if (!ticket) this.#notBefore = now() + TICKET_PAUSE;
+    if (ticket) {
+      this.ticket = ticket;
+      this.#age = stopwatch();
+    } else {
+      this.#notBefore = now() + TICKET_PAUSE;
+    }
+  }
+
+  /** It is like `setTicket`, after the cluster has refused the earlier ticket. */
+  replaceTicket(ticket: string | undefined): void {
+    this.ticket = undefined;
+    this.setTicket(ticket);
   }
 
   async call<T>(keyed: boolean, run: (call: SendCall) => Promise<T>): Promise<T> {
@@ -78,7 +92,7 @@ export class SendCall {
   }
 
   /**
-   * Continues for one message of a shared request, which has failed with `error`. The session of that request is never
+   * Continues for one message of a shared request, which was refused with `error`. The session of that request is never
    * used again, because its next call would replace the record on which this one relies.
    */
   takeOver(shared: SendCall, position: number, error: SpoolraftError): void {

@@ -100,6 +100,8 @@ export interface Limits {
   /** The timeout in the first round. It doubles with each round that times out. */
   firstTimeout?: number;
   signal?: AbortSignal;
+  /** Gives back a turn of a lane. In an outage the request keeps that, so that new calls gather. */
+  endTurn?: () => void;
 }
 
 /** Schedules the attempts at one request: a round over all nodes, then exponential backoff with jitter. */
@@ -139,6 +141,7 @@ export class Pace {
 
   /** Waits for the next attempt, and reports whether there is one. */
   async next(failure: Failure): Promise<boolean> {
+    if (!failure.tryElsewhere) this.limits.endTurn?.();
     const tried = this.attempts - Number(this.shortcut);
     this.timedOut = failure.timedOut;
     this.#untrustedInARow = failure.untrusted && tried > 0 ? this.#untrustedInARow + 1 : 0;

@@ -15,8 +15,8 @@ export interface Sharing<T, R> {
   maxRequests: number;
   /** Returns how many of the leading members fit into one request, which is at least one. */
   fitting(waiting: Member<T, R>[]): number;
-  /** Makes one request, and resolves each of its members. */
-  request(members: Member<T, R>[]): Promise<void>;
+  /** Makes one request, and resolves each of its members. After `endTurn`, the request no longer counts as in flight. */
+  request(members: Member<T, R>[], endTurn: () => void): Promise<void>;
 }
 
 interface Lane<T, R> {
@@ -67,10 +67,19 @@ export class Sharer<T, R> {
   }
 
   async #request(lane: Lane<T, R>, members: Member<T, R>[]): Promise<void> {
+    let hasTurn = true;
+    const endTurn = () => {
+      if (hasTurn) this.#endTurn(lane);
+      hasTurn = false;
+    };
     lane.inFlight++;
-    await this.sharing.request(members).catch((error) => {
+    await this.sharing.request(members, endTurn).catch((error) => {
       for (const member of members) member.reject(error);
     });
+    endTurn();
+  }
+
+  #endTurn(lane: Lane<T, R>): void {
     lane.inFlight--;
     this.#flush(lane, USUAL_REQUESTS);
     if (lane.inFlight === 0) this.#lanes.delete(lane.name);

@@ -22,14 +22,6 @@ export interface Request<T> extends Exchange {
   stores?: boolean;
 }
 
-/** The state of a call that has begun. */
-interface Begun {
-  send?: SendCall;
-  history?: History;
-  /** How its first attempt has failed, if that was made already. */
-  failure?: Failure;
-}
-
 const TICKET_HEADER = "spoolraft-ticket";
 
 function readTicket({ body, headers }: Response): string | undefined {
@@ -92,12 +84,12 @@ export class Transport {
 
   /** Makes a request, and retries it if that may help and cannot make it take effect twice. */
   call<T>(request: Request<T>, pace: Pace, history?: History): Promise<T> {
-    return this.sendCall(request.stores, request.idempotent, (send) => this.complete(request, pace, { send, history }));
+    return this.sendCall(request.stores, request.idempotent, (send) => this.complete(request, pace, send, history));
   }
 
   /** Makes the remaining attempts of a call. */
-  async complete<T>(request: Request<T>, pace: Pace, { send, history = new History(), failure }: Begun): Promise<T> {
-    let result = failure ?? (await this.attempt(request, pace, send));
+  async complete<T>(request: Request<T>, pace: Pace, send?: SendCall, history = new History()): Promise<T> {
+    let result = await this.attempt(request, pace, send);
     while (result instanceof Failure) {
       const error = history.record(result, pace);
       if (error.kind === request.finalKind || !result.mayRetry(request.idempotent, send)) throw error;
@@ -189,7 +181,8 @@ export class Transport {
       if (address === current && this.#node === node) this.#node++; // Concurrent failures move on only once.
     }
     const ticket = response instanceof Failure ? undefined : response.headers[TICKET_HEADER];
-    if (ticket || (result instanceof Failure && result.error.kind === FORGOTTEN)) this.#sessions.setTicket(ticket);
+    if (result instanceof Failure && result.error.kind === FORGOTTEN) this.#sessions.replaceTicket(ticket);
+    else if (ticket) this.#sessions.setTicket(ticket);
     if (result instanceof Failure) {
       this.met ||= result.error.status !== 0 && !result.error.foreign;
       result.receipt = request.query?.repeatable !== undefined;

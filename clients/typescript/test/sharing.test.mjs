@@ -71,17 +71,78 @@ test("a refusal of the batch form is no attempt, and a proxy's limit is learned"
   assert.equal((await spool.stats()).total, 16);
 });
 
-test("the members of a lost response are retried alone under its name, whose session then ends", async (t) => {
+test("the members of a lost response are retried together under its name", async (t) => {
   const spool = await withQueue(t);
   const { client, sends, routes } = await proxied(t, spool, (count) => count === 1 && "lose");
   const results = await Promise.all(["a", "b", "c"].map((payload) => client.send("q", payload)));
-  assert.deepEqual(routes(), ["send-batch", "send", "send", "send"]);
+  assert.deepEqual(routes(), ["send-batch", "send-batch"]);
   assert.deepEqual(
     results,
     (await spool.sent("q")).map(({ id }) => ({ id, duplicate: false })),
   );
+  assert.equal(sends[1].headers["spoolraft-call"], sends[0].headers["spoolraft-call"]);
+});
+
+test("thousands of sends go through an outage without multiplying their requests", async (t) => {
+  const spool = await withQueue(t);
+  const attempts = new Map();
+  const meddle = (_, { headers }, response) => {
+    const call = headers["spoolraft-call"];
+    attempts.set(call, (attempts.get(call) ?? 0) + 1);
+    if (attempts.get(call) === 1) return "lose";
+    if (attempts.get(call) === 2) response.destroy();
+  };
+  const { client, sends } = await proxied(t, spool, meddle);
+  const results = await Promise.all(Array.from({ length: 5000 }, (_, i) => client.send("q", String(i))));
+  assert.equal(new Set(results.map(({ id }) => id)).size, 5000);
+  assert.equal((await spool.stats()).total, 5000);
+  assert.equal(sends.length, 5 * 3);
+});
+
+test("a member that is refused after a lost response goes on alone under its name, whose session then ends", async (t) => {
+  const spool = await withQueue(t);
+  const meddle = (count, _, response) => {
+    if (count === 2) response.writeHead(400).end('{"message":"No batches."}');
+    return count === 1 && "lose";
+  };
+  const { client, sends, routes } = await proxied(t, spool, meddle);
+  await Promise.all(["a", "b"].map((payload) => client.send("q", payload)));
+  assert.deepEqual(routes(), ["send-batch", "send-batch", "send", "send"]);
+  assert.deepEqual(await texts(spool), ["a", "b"]);
   await client.send("q", "later");
   assert.notEqual(sessionOf(sends.at(-1)), sessionOf(sends[0]));
+});
+
+test("a member that is aborted between attempts is left out of the next", async (t) => {
+  const spool = await withQueue(t);
+  const controller = new AbortController();
+  const meddle = (count, _, response) => {
+    if (count > 1) return;
+    response
+      .writeHead(503, { "Retry-After-Ms": 500 })
+      .end('{"message":"No leader."}', () => controller.abort("enough"));
+  };
+  const { client } = await proxied(t, spool, meddle);
+  const others = ["a", "b"].map((payload) => client.send("q", payload));
+  await assert.rejects(client.send("q", "aborted", { signal: controller.signal }), { cause: "enough" });
+  await Promise.all(others);
+  assert.deepEqual(await texts(spool), ["a", "b"]);
+});
+
+test("a quiet client renews its ticket before it names a call", async (t) => {
+  const spool = await withQueue(t);
+  const methods = [];
+  const respond = async (request, response) => {
+    methods.push(request.method);
+    const { status, headers, body } = await forward(spool, request);
+    response.writeHead(status, headers).end(body);
+  };
+  const client = spool.connect((await scripted(t, respond, { features: true })).url);
+  await client.send("q", "first");
+  const later = Date.now() + 2000;
+  t.mock.method(Date, "now", () => later);
+  await client.send("q", "after a rest");
+  assert.deepEqual(methods, ["GET", "POST", "GET", "POST"]);
 });
 
 test("without a name, only the members that have keys are retried", async (t) => {

@@ -93,6 +93,10 @@ func (a *author) command(t *rapid.T) fsm.Command {
 	if c.Op == fsm.OpReceiveMany && (a.preview.Rules() >= 34 || seldom(t, "slots too early", 20)) {
 		c.Slots = oneOf[uint32](t, "slots", 0, 1, 0, 2, 1_001)
 	}
+	takesGuard := c.Op == fsm.OpReceive || c.Op == fsm.OpReceiveMany || c.Op == fsm.OpRenew
+	if takesGuard && (a.preview.Rules() >= 35 || seldom(t, "guard too early", 20)) {
+		c.Guard = oneOf(t, "guard", false, true)
+	}
 	if c.Op == fsm.OpOpenJob && (a.preview.Rules() >= 34 || seldom(t, "reason too early", 20)) {
 		c.ByReason = reasonFilter(t)
 	}

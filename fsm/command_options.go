@@ -45,6 +45,7 @@ const (
 	optSlots
 	optKeepPlace
 	optMaxSchedules
+	optGuard
 
 	allOptions = 1<<iota - 1
 )
@@ -94,6 +95,7 @@ var optionTable = [...]struct {
 	{option: optSlots, since: FetchingAhead},
 	{option: optKeepPlace, since: FetchingAhead},
 	{option: optMaxSchedules, since: ManySchedules},
+	{option: optGuard, since: GuardedAttempts},
 }
 
 // needs returns the highest log version of the options, or 0 if there are none.
@@ -150,9 +152,9 @@ func (c *Command) options() optionSet {
 		many := c.Op == OpReceiveMany
 		return optLease.when(c.HasLease) | optReceiveKey.when(c.ReceiveKey != Fingerprint{}) |
 			optPerGroup.when(many && c.PerGroup > 1) | optNoFailedState.when(many && c.NoFailedState) | optSlots.when(many && c.Slots > 0) |
-			optWaited.when(c.WaitedMs > 0) | optMayAbandon.when(c.MayAbandon) | optAddress.when(c.AddressHash != 0)
+			optWaited.when(c.WaitedMs > 0) | optMayAbandon.when(c.MayAbandon) | optAddress.when(c.AddressHash != 0) | optGuard.when(c.Guard)
 	case OpRenew:
-		return optLease.when(c.HasLease) | optLate.when(c.Late && c.NoFailedState) | optNoFailedState.when(c.NoFailedState)
+		return optLease.when(c.HasLease) | optLate.when(c.Late && c.NoFailedState) | optNoFailedState.when(c.NoFailedState) | optGuard.when(c.Guard)
 	case OpRelease:
 		return optRepeatable.when(c.Repeatable && c.Token.Sort == Lease) | optKeepPlace.when(c.KeepPlace) |
 			optKeepRetention.when(c.KeepRetention) | optReason.when(c.KeepRetention && c.Reason != "")

@@ -52,3 +52,12 @@ func (q *queue) emptyUntil(wakeAtMs int64) Prospect {
 	}
 	return Prospect{Code: CodeEmpty, WakeAtMs: wakeAtMs, Queue: q.number}
 }
+
+// LeaseTimeoutSeconds returns that setting of a queue, or 0 if there is no such queue.
+func (m *Machine) LeaseTimeoutSeconds(spool, queue string) uint32 {
+	q, ok := m.peek(spool, queue, m.nowMs)
+	if !ok {
+		return 0
+	}
+	return q.settings.LeaseTimeoutSeconds
+}

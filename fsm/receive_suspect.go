@@ -101,7 +101,7 @@ func (q *queue) postponeSuspect(number uint64, x message, nowMs int64) bool {
 
 // onLastAttempt reports whether the waiting suspect x has no retry to spare.
 func (q *queue) onLastAttempt(x *message) bool {
-	return x.suspicion > suspectedOnRetry || !q.settings.UnlimitedRetries && uint32(x.retries) >= q.settings.MaxRetries
+	return x.suspicion > suspectedOnRetry || q.hasNoRetryLeft(x)
 }
 
 // briefWaitMs returns one postponement before a last attempt. The first spreads the suspects evenly over one

@@ -51,7 +51,8 @@ func (m *Machine) settle(sp *spool, c *Command) Result {
 		m.receipts.repay()
 	case OpRenew:
 		after := x.renewed(q.leaseEndMs(c, m.nowMs))
-		q.captureTerms(number, &after, m.nowMs, m.retriesForever(q, c))
+		keepsGuard := c.Guard && q.isGuarded(&x)
+		q.captureTerms(number, &after, m.nowMs, m.retriesForever(q, c) || keepsGuard)
 		q.change(number, x, after)
 		result.LeaseExpiresAtMs = after.dueMs
 		if m.rules >= DeliveryOptions {

@@ -232,6 +232,9 @@ const (
 
 	// Declarations adds [DeclarationsDocument].
 	Declarations Version = 35
+
+	// GuardedAttempts adds [Command.Guard] and [Result.Guarded].
+	GuardedAttempts Version = 35
 )
 
 // laterOps maps each command after [BaseVersion] to the version that introduced it.

@@ -77,6 +77,7 @@ func everyCargo() []cargo {
 		{"StoresVersion", 30, []fsm.Op{fsm.OpClaimAndSend}, func(c *fsm.Command) { c.StoresVersion = 300 }},
 		{"Scope", 31, []fsm.Op{fsm.OpSend}, func(c *fsm.Command) { c.Keyed, c.Attempt, c.Scope = true, 0, &fsm.KeyScope{OtherKey: aKey()} }},
 		{"Kind", 35, []fsm.Op{fsm.OpPutDocument, fsm.OpDeleteDocument}, func(c *fsm.Command) { c.Kind = fsm.DeclarationsDocument }},
+		{"Guard", 35, []fsm.Op{fsm.OpReceive, fsm.OpReceiveMany, fsm.OpRenew}, func(c *fsm.Command) { c.Guard = true }},
 		{"Call", 34, []fsm.Op{fsm.OpSend, fsm.OpSendMany}, func(c *fsm.Command) { c.Call = &fsm.Call{} }},
 		{"WaitedMs", 31, receives, func(c *fsm.Command) { c.WaitedMs = 1 }},
 		{"AddressHash", 31, receives, func(c *fsm.Command) { c.AddressHash = 1 }},

@@ -339,6 +339,9 @@ func session(t *testing.T, rules fsm.Version) []goldenLine {
 		if rules >= 34 && below(2) == 0 {
 			c.Patch.Set, c.Patch.To.DeadLetterExpired = c.Patch.Set&^fsm.FieldDeadLetterExpired, false
 		}
+		if rules >= 35 && (op == fsm.OpReceive || op == fsm.OpReceiveMany || op == fsm.OpRenew) {
+			c.Guard = below(2) == 0
+		}
 		if rules >= 29 && op == fsm.OpSend && below(2) == 0 {
 			tenant := name("x", "y", "z")
 			if keepsGroup := rules >= 34 && below(2) == 0; keepsGroup {

@@ -118,6 +118,7 @@ func (d *decoder) options(c *Command) {
 	c.Repeatable, c.RestartRetention = set&optRepeatable != 0, set&optRestartRetention != 0
 	c.KeepRetention = set&optKeepRetention != 0
 	c.KeepPlace = set&optKeepPlace != 0
+	c.Guard = set&optGuard != 0
 	if set&optRedrive != 0 && c.JobOrder != nil {
 		c.ToOrigin, c.PerSecond = d.Bool(), d.Uint32()
 	}
@@ -227,7 +228,7 @@ func (d *decoder) orderedSends() *OrderedSends {
 // introduced. The encoding of results has no flag bit left for these fields. An extended result is
 // therefore marked by an encoded id of zero, and its real id and the new fields follow at the end.
 func (r *Result) extended() bool {
-	if r.Ungrouped || r.hasIdentity() || r.hasPriorities() || r.hasSchedules() {
+	if r.Ungrouped || r.Guarded || r.hasIdentity() || r.hasPriorities() || r.hasSchedules() {
 		return true
 	}
 	if r.AtMs != 0 || r.Backoff || r.Stored || r.Collision || len(r.Sent) > 0 || r.Envelope.Len() > 0 || r.Reason != "" || r.Origin != nil || r.Holder != (Owner{}) {
@@ -272,6 +273,9 @@ func appendExtension(dst []byte, r *Result) []byte {
 	if r.Ungrouped {
 		dst[end] |= endsUngrouped
 	}
+	if r.Guarded {
+		dst[end] |= endsGuarded
+	}
 	if r.hasIdentity() {
 		dst[end] |= endsWithIdentity
 		dst = appendIdentity(dst, r)
@@ -300,6 +304,7 @@ const (
 	endsUngrouped      = 16
 	endsWithPriorities = 32
 	endsWithSchedules  = 64
+	endsGuarded        = 128
 )
 
 func (r *Result) hasSchedules() bool {
@@ -332,7 +337,7 @@ func (d *decoder) extension(r *Result) {
 		r.Sent = append(r.Sent, Sent{d.id(), d.Bool()})
 	}
 	end := d.Byte()
-	const independent = endsWithTopics | endsWithIdentity | endsUngrouped | endsWithPriorities | endsWithSchedules
+	const independent = endsWithTopics | endsWithIdentity | endsUngrouped | endsWithPriorities | endsWithSchedules | endsGuarded
 	switch end &^ independent {
 	case endsWithHolder:
 		copy(r.Holder[:], d.Fixed(len(r.Holder)))
@@ -364,6 +369,7 @@ func (d *decoder) extension(r *Result) {
 	}
 	d.expect(r.hasSchedules() == (end&endsWithSchedules != 0))
 	r.Ungrouped = end&endsUngrouped != 0
+	r.Guarded = end&endsGuarded != 0
 	d.expect(r.extended())
 }
 

@@ -31,6 +31,9 @@ func (m *Model) wellFormed(c *fsm.Command) bool {
 	if m.rules < 34 && (c.KeepPlace || c.Envelope.Tenant() != "" && c.Envelope.Group() != "") {
 		return false
 	}
+	if m.rules < 35 && c.Guard {
+		return false
+	}
 	if m.rules < 30 && (c.KeepRetention || c.StoresVersion != 0) {
 		return false
 	}

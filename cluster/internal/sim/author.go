@@ -225,6 +225,7 @@ func (a *author) receive() fsm.Command {
 		c.PerGroup, c.NoFailedState = uint32(a.below(4)), a.oneIn(8)
 		c.Slots = oneOf[uint32](a.dice, 0, 0, 0, 2)
 	}
+	c.Guard = since(a, fsm.GuardedAttempts, a.oneIn(2))
 	if since(a, fsm.AbandonedLeases, a.oneIn(2)) {
 		c.AddressHash, c.WaitedMs = uint32(a.below(3)), oneOf[uint32](a.dice, 0, 1500, 20_000)
 		c.MayAbandon = c.ReceiveKey != fsm.Fingerprint{} && a.oneIn(2)
@@ -268,6 +269,7 @@ func (a *author) settle() fsm.Command {
 	case fsm.OpRenew:
 		c.LeaseSeconds, c.HasLease, c.NoFailedState = delay, delay > 0 || a.oneIn(4), a.oneIn(3)
 		c.Late = c.NoFailedState && a.oneIn(2)
+		c.Guard = since(a, fsm.GuardedAttempts, a.oneIn(2))
 	case fsm.OpDiscard:
 		sort, state = oneOf(a.dice, fsm.Lease, fsm.Handle), fsm.AnyState
 	case fsm.OpRecover:

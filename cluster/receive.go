@@ -57,6 +57,11 @@ func (n *Node) ExpectsMessage(spool, queue string) bool {
 	return p.Code == fsm.CodeOK
 }
 
+// LeaseTimeoutSeconds returns that setting of a queue from this node's own state, or 0 if it has no such queue.
+func (n *Node) LeaseTimeoutSeconds(spool, queue string) uint32 {
+	return n.replica.LeaseTimeoutSeconds(spool, queue)
+}
+
 // Probe asks the leader about a receive without leasing anything. If the receive would fail or find nothing,
 // final is true, and the other results are those of the receive. Otherwise the caller must still run it.
 func (n *Node) Probe(ctx context.Context, receive fsm.Command) (r fsm.Result, final bool, err error) {

@@ -122,6 +122,7 @@ func settleBatch(c *request) *problem {
 		return p
 	}
 	b := newBatchPlan(len(items))
+	keepsPlace, keepsGuard := c.prefers(preferPlace), c.wantsGuard()
 	for i := range items {
 		item := &items[i]
 		if item.Err != nil {
@@ -138,11 +139,17 @@ func settleBatch(c *request) *problem {
 		command.HasDelay, command.Reason = item.HasDelay && item.Op == fsm.OpNack, item.Reason
 		command.HasLease, command.LeaseSeconds = item.LeaseSeconds > 0, item.LeaseSeconds
 		command.Repeatable = c.query.repeatable && item.Op != fsm.OpRenew
-		command.KeepPlace = item.Op == fsm.OpRelease && c.prefers(preferPlace)
+		command.KeepRetention = item.Postpones
+		command.KeepPlace = item.Op == fsm.OpRelease && !item.Postpones && keepsPlace
+		command.Guard = item.Op == fsm.OpRenew && keepsGuard
 	}
 	c.traceQueueOfAll(b.commands)
-	// LeaseExpiresAtMs is set only in the result of a renewal, and is 0 for other operations.
+	hasRemaining := false
 	return c.runBatch(b, encoding, func(_ int, r *fsm.Result) batch.Result {
+		if isFirstDeadline := r.LeaseExpiresAtMs != 0 && !hasRemaining; isFirstDeadline { // Only a renewal has a deadline.
+			c.setLeaseRemaining(r, r.LeaseExpiresAtMs)
+			hasRemaining = true
+		}
 		return batch.Result{Status: http.StatusNoContent, LeaseExpiresAtMs: r.LeaseExpiresAtMs}
 	})
 }
@@ -193,7 +200,7 @@ func receiveBatch(c *request) *problem {
 			// leases.
 			c.setLeaseRemaining(r, deliveries[i].LeaseExpiresAtMs)
 		}
-		c.setRetryBackoff(r)
+		c.setRetryTerms(r)
 		if slices.ContainsFunc(deliveries, func(d batch.Delivery) bool { return sqs.HasFields(d.Envelope, d.Publication) }) {
 			c.set(headerSQSOmitted, "true")
 		}

@@ -16,6 +16,8 @@ type soleNode struct{}
 func (soleNode) Leads() bool                                               { return true }
 func (soleNode) ConfirmPermit(context.Context) error                       { return nil }
 func (soleNode) Uninformed(context.Context) []string                       { return nil }
+func (soleNode) LeaseTimeoutSeconds(_, _ string) uint32                    { return 0 }
+func (soleNode) Rules() fsm.Version                                        { return fsm.LastVersion }
 func (soleNode) ExpectsMessage(_, _ string) bool                           { return true }
 func (soleNode) EmptySpool(context.Context, string) error                  { return errors.ErrUnsupported }
 func (soleNode) Rejection(context.Context, uint64, fsm.Command) fsm.Result { return fsm.Result{} }
@@ -177,6 +179,18 @@ func (b *localBroker) SpoolState(spool string) fsm.Code {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.machine.SpoolState(spool)
+}
+
+func (b *localBroker) LeaseTimeoutSeconds(spool, queue string) uint32 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.machine.LeaseTimeoutSeconds(spool, queue)
+}
+
+func (b *localBroker) Rules() fsm.Version {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.machine.Rules()
 }
 
 func (b *localBroker) Ready() error { return nil }

@@ -201,7 +201,7 @@ func (c *request) messageOf(m *fsm.MessageInfo) messageJSON {
 		ExpiresAt:      format.OptionalTime(m.ExpiresAtMs),
 		FailedAt:       format.OptionalTime(m.FailedAtMs),
 		FailedBy:       format.Failure(m.Failure),
-		Reason:         m.Reason,
+		Reason:         format.Reason(m.Reason, m.Failure),
 		Tenant:         m.Tenant,
 		Priority:       m.Priority,
 		MovedFrom:      format.OriginOf(m.Origin),

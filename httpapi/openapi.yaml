@@ -1143,6 +1143,7 @@ paths:
             Spooler-First-Id: { $ref: "#/components/headers/FirstId" }
             Spooler-First-Created-At: { $ref: "#/components/headers/FirstCreatedAt" }
             Spooler-Retry-Backoff: { $ref: "#/components/headers/RetryBackoff" }
+            Spoolraft-Guarded: { $ref: "#/components/headers/Guarded" }
           content:
             application/octet-stream:
               schema: { type: string, format: binary }
@@ -1688,6 +1689,7 @@ paths:
             Spooler-Leader: { $ref: "#/components/headers/Leader" }
             Spooler-Lease-Remaining-Ms: { $ref: "#/components/headers/LeaseRemaining", description: "The time that is left for the first item that has a deadline." }
             Spooler-Retry-Backoff: { $ref: "#/components/headers/RetryBackoff" }
+            Spoolraft-Guarded: { $ref: "#/components/headers/Guarded" }
             Spooler-Sqs-Omitted: { $ref: "#/components/headers/SqsOmitted" }
           content:
             application/json:
@@ -1736,7 +1738,10 @@ paths:
       responses:
         "200":
           description: The outcome of each item, in the order of the items. Each status means what it would for a single request.
-          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" } }
+          headers:
+            X-Request-Id: { $ref: "#/components/headers/RequestId" }
+            Spooler-Leader: { $ref: "#/components/headers/Leader" }
+            Spooler-Lease-Remaining-Ms: { $ref: "#/components/headers/LeaseRemaining", description: "The time that is left for the first renewed item that has a deadline." }
           content:
             application/json:
               schema: { $ref: "#/components/schemas/SettleAnswers" }
@@ -3208,7 +3213,10 @@ components:
     prefer:
       name: Prefer
       in: header
-      description: "With `wait-for-rate-limit`, a long poll waits for the queue's rate limit instead of getting 429 at once."
+      description: |
+        A list of preferences. With `wait-for-rate-limit`, a long poll waits for the queue's rate limit instead of getting 429 at once.
+        With `brief-lease` and no `leaseSeconds`, a lease that can expire lasts at most 25 seconds, until it is renewed.
+        With `guard-last-attempt`, the response may have `Spoolraft-Guarded`.
       schema: { type: string }
       example: wait-for-rate-limit
     receiveKey:
@@ -3358,6 +3366,11 @@ components:
       schema: { type: string }
     RetryBackoff:
       description: "`true` if the queue has a `retryBackoff`, so a nack needs no delay of its own."
+      schema: { type: string }
+    Guarded:
+      description: |
+        `true` if the response is one message on its last attempt, whose previous lease has expired. An expiry does not fail it until you
+        renew it without `Prefer: guard-last-attempt`. Wait until your other jobs have ended, renew it in that way, and run it alone.
       schema: { type: string }
     AppliedIndex:
       description: |
@@ -4168,9 +4181,9 @@ components:
       required: [lease, op]
       properties:
         lease: { $ref: "#/components/schemas/Token", description: "The lease token." }
-        op: { type: string, enum: [ack, nack, release, fail, discard, renew], description: "The operation." }
-        delaySeconds: { type: integer, minimum: 0, maximum: 604800, description: "For a release or a nack, the delay, which overrides the queue's backoff." }
-        reason: { type: string, description: "For a nack or a fail, the failure reason, as plain text." }
+        op: { type: string, enum: [ack, nack, release, postpone, fail, discard, renew], description: "The operation." }
+        delaySeconds: { type: integer, minimum: 0, maximum: 604800, description: "For a release, a postponement or a nack, the delay, which overrides the queue's backoff." }
+        reason: { type: string, description: "For a nack, a postponement or a fail, the failure reason, as plain text." }
         leaseSeconds: { type: integer, minimum: 1, maximum: 31536000, description: "For a renewal, the new length. The outcome has `leaseExpiresAt`." }
     SendAnswers:
       type: object

@@ -30,7 +30,31 @@ const workerWaitSeconds = 2
 
 // hasReceiveOptions reports whether a receive needs a complete command.
 func (c *request) hasReceiveOptions() bool {
-	return c.query.given&receiveOptions != 0 || c.query.perGroup > 1 || c.waitedMs > 0
+	return c.query.given&receiveOptions != 0 || c.query.perGroup > 1 || c.waitedMs > 0 || c.wantsGuard() || c.prefers(preferBrief)
+}
+
+// With these values of the Prefer header, a worker limits what its crash costs.
+const (
+	preferBrief = "brief-lease"
+	preferGuard = "guard-last-attempt"
+
+	briefLeaseSeconds = 25
+	headerGuarded     = "Spoolraft-Guarded"
+)
+
+// wantsGuard reports whether a receive or a renewal gets [fsm.Command.Guard]. A preference may be ignored, so workers
+// keep running during a held upgrade.
+func (c *request) wantsGuard() bool {
+	return c.prefers(preferGuard) && c.s.broker.Rules() >= fsm.GuardedAttempts
+}
+
+// leaseSeconds returns the length of a receive's leases, or 0 for the queue's lease timeout.
+func (c *request) leaseSeconds() uint32 {
+	wantsBrief := c.query.leaseSeconds == 0 && c.prefers(preferBrief)
+	if wantsBrief && c.s.broker.LeaseTimeoutSeconds(c.spool, c.queue) > briefLeaseSeconds {
+		return briefLeaseSeconds
+	}
+	return uint32(c.query.leaseSeconds)
 }
 
 // headerAhead asks for further messages, which the consumer will start soon.
@@ -59,9 +83,10 @@ func (c *request) addressHash() uint32 {
 // receiveCommand returns a receive with the request's options.
 func (c *request) receiveCommand(op fsm.Op) *fsm.Command {
 	keyedByHand := c.hasReceiveKey() && c.query.waitSeconds != workerWaitSeconds
+	leaseSeconds := c.leaseSeconds()
 	return &fsm.Command{
 		Op: op, Spool: c.spool, Queue: c.queue, ReceiveKey: c.receiveKey, PerGroup: uint32(c.query.perGroup),
-		LeaseSeconds: uint32(c.query.leaseSeconds), HasLease: c.query.leaseSeconds > 0,
+		LeaseSeconds: leaseSeconds, HasLease: leaseSeconds > 0, Guard: c.wantsGuard(),
 		WaitedMs: c.waitedMs, AddressHash: c.addressHash(), MayAbandon: keyedByHand,
 	}
 }
@@ -165,7 +190,7 @@ func (c *request) deliver(r *fsm.Result) error {
 	c.setTrace(r.Trace)
 	c.linkTo(r.Trace)
 	c.setMetadata(r.Envelope, r.Reason, r.Origin, r.Publication, r.Priority)
-	c.setRetryBackoff(r)
+	c.setRetryTerms(r)
 	c.setIdentity(format.IdentityOf(r.StableID, r.First))
 	c.noteSQSFields(r.Envelope, r.Publication)
 	if err := c.respondBody(http.StatusOK, typePayload, r.Payload); err != nil {
@@ -191,11 +216,14 @@ func (c *request) setLeaseRemaining(r *fsm.Result, endMs int64) {
 	c.set(headerLeaseRemaining, strconv.FormatInt(max(endMs-nowMs, 0), 10))
 }
 
-// setRetryBackoff sets the header that tells a consumer that the queue delays retries. The consumer then
-// does not need its own backoff.
-func (c *request) setRetryBackoff(r *fsm.Result) {
+// setRetryTerms tells a consumer whether the queue delays retries, so that it needs no backoff of its own, and whether
+// its lease is guarded.
+func (c *request) setRetryTerms(r *fsm.Result) {
 	if r.Backoff {
 		c.set(headerRetryBackoff, "true")
+	}
+	if r.Guarded {
+		c.set(headerGuarded, "true")
 	}
 }
 

@@ -27,6 +27,7 @@ func settle(c *request) *problem {
 		LeaseSeconds: uint32(c.query.leaseSeconds), HasLease: c.query.leaseSeconds > 0,
 		Repeatable: c.query.repeatable, RestartRetention: c.query.restartRetention, KeepRetention: c.op.name == "postpone",
 		RunNow: c.op.name == "run_now", KeepPlace: c.op.name == "release" && c.prefers(preferPlace),
+		Guard: c.op.command == fsm.OpRenew && c.wantsGuard(),
 	})
 	if p != nil {
 		return p
@@ -64,7 +65,7 @@ func inspect(c *request) *problem {
 	}
 	c.setTime(headerLeaseExpiresAt, m.LeaseExpiresAtMs)
 	c.setTrace(result.Trace)
-	c.setMetadata(result.Envelope, m.Reason, m.Origin, m.Publication, m.Priority)
+	c.setMetadata(result.Envelope, format.Reason(m.Reason, m.Failure), m.Origin, m.Publication, m.Priority)
 	c.setIdentity(format.IdentityOf(result.StableID, m.First))
 	c.noteSQSFields(result.Envelope, m.Publication)
 	c.keepOnly(len(result.Payload))

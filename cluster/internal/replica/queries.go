@@ -77,6 +77,13 @@ func (r *Replica) SpoolState(spool string) fsm.Code {
 	return r.m.SpoolState(spool)
 }
 
+// LeaseTimeoutSeconds calls [fsm.Machine.LeaseTimeoutSeconds].
+func (r *Replica) LeaseTimeoutSeconds(spool, queue string) uint32 {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.m.LeaseTimeoutSeconds(spool, queue)
+}
+
 // Receivable calls [fsm.Machine.Receivable] with the current time, which it also returns.
 func (r *Replica) Receivable(spool, queue string) (p fsm.Prospect, nowMs int64) {
 	r.mu.RLock()

@@ -55,6 +55,7 @@ type Send struct {
 // renewal. If Err is set, the other fields have no meaning.
 type Settlement struct {
 	Op           fsm.Op
+	Postpones    bool // whether an OpRelease is a postponement
 	Lease        string
 	DelaySeconds uint32
 	LeaseSeconds uint32 // 0 for the queue's lease timeout
@@ -110,23 +111,32 @@ var settleOps = [...]struct {
 	name string
 	op   fsm.Op
 }{
-	1: {"ack", fsm.OpAck},
-	2: {"nack", fsm.OpNack},
-	3: {"release", fsm.OpRelease},
-	4: {"fail", fsm.OpFail},
-	5: {"discard", fsm.OpDiscard},
-	6: {"renew", fsm.OpRenew},
+	1:            {"ack", fsm.OpAck},
+	2:            {"nack", fsm.OpNack},
+	3:            {"release", fsm.OpRelease},
+	4:            {"fail", fsm.OpFail},
+	5:            {"discard", fsm.OpDiscard},
+	6:            {"renew", fsm.OpRenew},
+	codePostpone: {"postpone", fsm.OpRelease},
+}
+
+const codePostpone = 7
+
+// setOp sets the operation that has a code.
+func (item *Settlement) setOp(code int) {
+	item.Op = settleOps[code].op
+	item.Postpones = code == codePostpone
 }
 
 // check rejects options that the item's operation does not accept.
 func (item *Settlement) check() error {
 	switch op := item.Op; {
 	case op == 0:
-		return input.Errorf("The field op of the item must be ack, nack, release, fail, discard or renew")
+		return input.Errorf("The field op of the item must be ack, nack, release, postpone, fail, discard or renew")
 	case item.HasDelay && op != fsm.OpRelease && op != fsm.OpNack:
-		return input.Errorf("The field delaySeconds of the item requires the operation release or nack")
-	case item.hasReason && op != fsm.OpNack && op != fsm.OpFail:
-		return input.Errorf("The field reason of the item requires the operation nack or fail")
+		return input.Errorf("The field delaySeconds of the item requires the operation release, postpone or nack")
+	case item.hasReason && op != fsm.OpNack && op != fsm.OpFail && !item.Postpones:
+		return input.Errorf("The field reason of the item requires the operation nack, postpone or fail")
 	case item.LeaseSeconds > 0 && op != fsm.OpRenew:
 		return input.Errorf("The field leaseSeconds of the item requires the operation renew")
 	}

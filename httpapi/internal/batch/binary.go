@@ -293,7 +293,7 @@ func (binaryEncoding) DecodeSettlements(body string) (items []Settlement, err er
 
 func (item *Settlement) readBinary(s scanner, kind byte) error {
 	if number := s.byte(); int(number) < len(settleOps) {
-		item.Op = settleOps[number].op
+		item.setOp(int(number))
 	}
 	var flags byte
 	if kind == kindOptions {

@@ -218,9 +218,9 @@ func (item *Settlement) readJSON(r *jsonscan.Reader) error {
 			item.Lease, _ = jsonscan.Text(value) // A value that is not a string yields "", which is an invalid lease.
 		case "op":
 			name, _ := jsonscan.Text(value)
-			for _, o := range settleOps {
+			for code, o := range settleOps {
 				if o.op != 0 && o.name == name {
-					item.Op = o.op
+					item.setOp(code)
 				}
 			}
 		case "reason":

@@ -62,6 +62,18 @@ var failureNames = map[fsm.Failure]string{fsm.FailedByCall: "fail", fsm.FailedBy
 // Failure names the cause of a message's failure. It returns "" if there is none.
 func Failure(f fsm.Failure) string { return failureNames[f] }
 
+// Reason returns a message's failure reason. A consumer whose lease expires gives none, so the stored one is then
+// that of an earlier attempt.
+func Reason(stored string, f fsm.Failure) string {
+	switch {
+	case f != fsm.FailedByLease:
+		return stored
+	case stored == "":
+		return "lease expired"
+	}
+	return fsm.CleanReason("lease expired; an earlier attempt failed with: " + stored)
+}
+
 // Origin describes where a message had failed before it was moved.
 type Origin struct {
 	Queue     string `json:"queue"`
@@ -80,7 +92,7 @@ func OriginOf(o *fsm.Origin) *Origin {
 	}
 	out := &Origin{
 		Queue: o.Queue, Retries: o.Retries, FailedAt: OptionalTime(o.FailedAtMs), FailedBy: failureNames[o.Failure],
-		Reason: o.Reason, CreatedAt: OptionalTime(o.CreatedAtMs),
+		Reason: Reason(o.Reason, o.Failure), CreatedAt: OptionalTime(o.CreatedAtMs),
 	}
 	if o.ID != (fsm.MessageID{}) {
 		out.ID = ID(o.ID)

@@ -138,9 +138,7 @@ func (c *Client) settleBatchCall(settles []Settle, items []int) call {
 	}
 	body := appendBatch(nil, sort, items, func(b []byte, i int) []byte { return encode(&settles[i], b) })
 	k := batchCall(c.inSpool("/settle-batch"), url.Values{}, body)
-	if slices.ContainsFunc(settles, func(s Settle) bool { return s.KeepPlace }) {
-		k.header.Set("Prefer", preferPlace)
-	}
+	k.preferFor(settles...)
 	return c.repeatable(k)
 }
 
@@ -345,6 +343,7 @@ func (c *Client) attemptBatch(ctx context.Context, p *attemptSchedule, b batch, 
 	}
 	k.read = func(a *response) (ok bool) {
 		outcomes, ok = readBatch(a.body, batchOutcomes, readOutcome)
+		a.setLeaseEnds(outcomes)
 		// Check the items to decide whether to fail over, because a node without a leader responds with 200 and
 		// fails each item.
 		a.failOver = slices.ContainsFunc(outcomes, func(o itemOutcome) bool { return o.err != nil && shouldFailOver(o.err) })
@@ -361,6 +360,22 @@ func (c *Client) attemptBatch(ctx context.Context, p *attemptSchedule, b batch, 
 		}
 	}
 	return outcomes, nil
+}
+
+// setLeaseEnds converts the expiries of renewed leases to this process's clock. The response has the remaining time of the first.
+func (a *response) setLeaseEnds(outcomes []itemOutcome) {
+	var first *itemOutcome
+	for i := range outcomes {
+		o := &outcomes[i]
+		switch {
+		case o.leaseExpiresAt.IsZero():
+		case first == nil:
+			first = o
+			o.leaseEnd = a.localEnd(o.leaseExpiresAt)
+		case !first.leaseEnd.IsZero():
+			o.leaseEnd = first.leaseEnd.Add(o.leaseExpiresAt.Sub(first.leaseExpiresAt))
+		}
+	}
 }
 
 // finish sets each failed item's final error. It returns an error that summarizes the failures,

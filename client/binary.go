@@ -157,7 +157,7 @@ func (s *Settle) hasOptions() bool {
 
 func (s *Settle) append(b []byte) []byte {
 	b = append(b, byte(s.Op))
-	if s.Op == OpRelease {
+	if s.Op.returnsMessage() {
 		seconds, _ := s.delaySeconds()
 		b = binary.AppendUvarint(b, uint64(seconds))
 	}
@@ -268,7 +268,8 @@ type itemOutcome struct {
 	status         int
 	id, handle     string
 	leaseExpiresAt time.Time
-	err            *Error // nil on success
+	leaseEnd       time.Time // by this process's clock
+	err            *Error    // nil on success
 
 	attempts int
 	attemptLog

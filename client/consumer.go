@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"log/slog"
 	"net/http"
 	"slices"
 	"sync"
@@ -36,7 +37,7 @@ const (
 	gatewayErrors = 30
 	// maxRatePause limits how long the consumer waits for a queue's rate limit to allow another delivery,
 	// because the limit may be raised meanwhile.
-	maxRatePause = 10 * time.Second
+	maxRatePause = 2 * time.Second
 	// defaultAbandonAfter is the default of [Consumer.AbandonAfter].
 	defaultAbandonAfter = 2 * time.Second
 	// settleGrace is how long the consumer keeps trying to send a message's result, such as an ack or a nack,
@@ -63,6 +64,7 @@ type Consumer struct {
 	//   - If it returns the [DedupClaimed] error of its own [Client.AckAndSend] or [Client.AckAndPublish], the
 	//     consumer acks the message, because its successor is stored already.
 	//   - If it returns a [Permanent] error, the message fails without further retries.
+	//   - If it returns a [NotNow] error, the consumer postpones the message, and pauses its receives for as long.
 	//   - If it fails after its AckAndSend or AckAndPublish got [SpoolFull] or [NodeFull], the consumer postpones
 	//     the message, which uses no retry.
 	//   - If it returns any other error or panics, the consumer nacks the message, which is retried after a
@@ -84,6 +86,9 @@ type Consumer struct {
 	// OnDeliveryError, if set, is called instead of OnError for errors that concern one message.
 	OnDeliveryError func(d *Delivery, err error)
 
+	// Logger gets the warnings about handlers that run for long, and a line for each pause. The default is [slog.Default].
+	Logger *slog.Logger
+
 	// Timeout limits one call of Handle. Zero means no limit.
 	Timeout time.Duration
 	// AbandonAfter is how long a handler gets to return after its Timeout has passed, or after DrainFor has
@@ -91,7 +96,8 @@ type Consumer struct {
 	// and the worker moves on. The default is two seconds.
 	AbandonAfter time.Duration
 	// LeaseFor replaces the queue's lease timeout. If the process crashes, its messages wait this long before
-	// they are delivered again. The maximum is a year. Zero selects the queue's lease timeout.
+	// they are delivered again. The maximum is a year. Zero selects the queue's lease timeout, or at most
+	// 25 seconds during the first second of a lease if the handler is usually fast.
 	LeaseFor time.Duration
 	// Backoff returns the delay before a failed message is retried. The maximum is a week. If Backoff is nil,
 	// panics or does not return in time, the queue's retry backoff applies. If the queue has none, the delay
@@ -108,6 +114,8 @@ type consumerRun struct {
 	tasks     sync.WaitGroup
 	slots     *slots
 	renewer   *renewer
+	gate      *gate
+	pause     pause
 
 	settlements *sharer[Settle]
 
@@ -138,7 +146,7 @@ func (c *Consumer) Run(ctx context.Context) error {
 	defer cancelPolls()
 	r := &consumerRun{
 		Consumer: c, receiving: receiving, working: working, waiting: waiting,
-		slots: newSlots(max(c.Workers, 1), !c.NoPrefetch), renewer: newRenewer(),
+		slots: newSlots(max(c.Workers, 1), !c.NoPrefetch), renewer: newRenewer(), gate: &processGate,
 		settlements: newSharer[Settle](maxSettleRequests),
 	}
 	c.Client.runs.Store(r, true)
@@ -155,6 +163,7 @@ func (c *Consumer) Run(ctx context.Context) error {
 			return rejection
 		}
 		r.tasks.Go(func() {
+			r.pause.await(receiving)
 			deliveries, err := r.next(polling, wanted)
 			limited := errors.Is(err, RateLimited)
 			if err != nil && !limited {
@@ -203,13 +212,53 @@ func (r *consumerRun) startPrefetched(leases []*keptLease) {
 
 // run processes a message that has a handler. The handler does not wait for the ack.
 func (r *consumerRun) run(l *keptLease) {
+	defer r.slots.settled()
+	l.awaitConfirmation()
+	open, entered := r.enter(l)
+	defer open() // The ack of a guarded message must be stored before another job can kill the process.
+	if !entered {
+		r.giveBack(l)
+		return
+	}
+	if !r.mayStart(l) {
+		r.gate.leave()
+		r.giveBack(l)
+		return
+	}
 	began := time.Now()
+	l.started.Store(&began)
 	needsAck := r.process(l)
+	r.gate.leave()
 	r.slots.finish(time.Since(began))
 	if needsAck {
 		l.settle(Settle{Op: OpAck})
 	}
-	r.slots.settled()
+}
+
+// enter passes the gate. The caller must call open in any case.
+func (r *consumerRun) enter(l *keptLease) (open func(), entered bool) {
+	if l.delivery.guarded {
+		return r.gate.enterAlone(l.ctx, r.receiving)
+	}
+	return func() {}, r.gate.enter(l.ctx, r.receiving)
+}
+
+func (r *consumerRun) mayStart(l *keptLease) bool {
+	if l.lost() || r.receiving.Err() != nil || r.pause.isOn() {
+		return false
+	}
+	return !l.delivery.guarded || l.endGuard()
+}
+
+// giveBack frees the handler of a message that has not started, and returns the message to its place.
+func (r *consumerRun) giveBack(l *keptLease) {
+	r.slots.skip()
+	if l.lost() {
+		l.close()
+		r.report(l.delivery, l.lossBeforeStart())
+		return
+	}
+	l.settle(Settle{Op: OpRelease, KeepPlace: true})
 }
 
 // next polls for messages. All attempts carry the same random receive key, for which the
@@ -275,6 +324,11 @@ func (r *consumerRun) poll(ctx context.Context, c *Client, key string, wanted de
 		k = c.receiveBatchCall(r.Queue, wanted.count, o)
 	}
 	k = k.keyed(key)
+	k.prefer(preferGuard)
+	brief := wanted.fast && r.LeaseFor == 0
+	if brief {
+		k.prefer(preferBrief)
+	}
 	k.retrying, k.ownRateWait = r.receiving, true
 	requested := time.Now()
 	deliveries, a, err := c.receive(ctx, k)
@@ -293,6 +347,8 @@ func (r *consumerRun) poll(ctx context.Context, c *Client, key string, wanted de
 				return nil, false, err
 			}
 		}
+		d.brief = brief
+		d.guarded = a.header.Get(headerGuarded) == "true"
 		d.queueBackoff = a.header.Get(headerBackoff) == "true"
 		if len(deliveries) > 1 { // Copy the payload, so that a handler that keeps it does not keep the whole response in memory.
 			d.Payload = bytes.Clone(d.Payload)
@@ -344,16 +400,6 @@ func mayBeFromGateway(err error) bool {
 // process runs the handler for one delivery. It settles the message, unless that needs an ack.
 func (r *consumerRun) process(l *keptLease) (needsAck bool) {
 	d := l.delivery
-	l.awaitConfirmation()
-	if l.lost() {
-		l.close()
-		r.report(d, errExpiredOnArrival)
-		return false
-	}
-	if r.receiving.Err() != nil {
-		l.settle(Settle{Op: OpRelease, KeepPlace: true})
-		return false
-	}
 	err := r.handle(l.ctx, d)
 	if errors.Is(err, ErrSettled) {
 		l.close()
@@ -377,14 +423,19 @@ func (r *consumerRun) process(l *keptLease) (needsAck bool) {
 		}
 		return false
 	}
+	_, permanent := errors.AsType[permanentError](err)
+	if later, ok := errors.AsType[*notNowError](err); ok && !permanent {
+		r.notNow(l, later.delay, failureReason(err))
+		return false
+	}
 	defer r.report(d, err) // Report the error last, so that a slow callback does not delay the fail, release or nack.
-	switch _, permanent := errors.AsType[permanentError](err); {
+	switch {
 	case permanent:
 		l.settle(Settle{Op: OpFail, Reason: failureReason(err)})
 	case r.working.Err() != nil:
 		l.settle(Settle{Op: OpRelease, KeepPlace: true})
 	case l.foundNoRoom.Load():
-		r.postpone(l, failureReason(err))
+		r.awaitRoom(l, failureReason(err))
 	default:
 		r.retry(l, d, err)
 	}
@@ -412,6 +463,11 @@ func (c *Consumer) report(d *Delivery, err error) {
 	default:
 		notifyBriefly("the log", func() { log.Printf("spoolraft: queue %s: %v", c.Queue, err) })
 	}
+}
+
+func (c *Consumer) log(level slog.Level, message string, args ...any) {
+	logger := cmp.Or(c.Logger, slog.Default()).With("queue", c.Queue)
+	notifyBriefly("the log", func() { logger.Log(context.Background(), level, message, args...) })
 }
 
 // reportOutage reports why the consumer cannot receive. Without OnError, it logs only the first error of an outage.

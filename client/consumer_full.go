@@ -19,14 +19,8 @@ func (c *Client) noteNoRoom(ctx context.Context, lease string, err *Error) {
 	}
 }
 
-// postpone returns a message without counting a retry. If that fails, it releases the message.
-func (r *consumerRun) postpone(l *keptLease, reason string) {
+// awaitRoom returns a message without counting a retry.
+func (r *consumerRun) awaitRoom(l *keptLease, reason string) {
 	sleep(r.receiving, fullPause)
-	ctx, cancel := context.WithTimeout(l.ctx, failoverAfter)
-	defer cancel()
-	if l.client.Postpone(ctx, l.delivery.Lease, fullDelay, reason) != nil {
-		l.settle(Settle{Op: OpRelease, Delay: fullDelay})
-		return
-	}
-	l.close()
+	l.settle(Settle{Op: OpPostpone, Delay: fullDelay, Reason: reason})
 }

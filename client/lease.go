@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -27,6 +28,9 @@ type keptLease struct {
 	confirmed chan struct{}
 
 	foundNoRoom atomic.Bool // whether the handler's ack-and-send was refused because the spool or a node is full
+
+	started  atomic.Pointer[time.Time] // when the handler started, or nil
+	warnedAt time.Duration             // how long the handler had run at the latest warning; only the renewer uses it
 
 	mu       sync.Mutex
 	settling int  // the handler's own settlements that are in flight
@@ -85,10 +89,10 @@ func noteLeaseError(ctx context.Context, lease string, err error) {
 	}
 }
 
-// failoverWithin returns how long a silent node gets for a request about a lease with so much time left. The
-// first renewal starts with two thirds of that, which allows four attempts.
+// failoverWithin returns how long a silent node gets for a request about a lease with so much time left. That
+// is a quarter of what remains at the first renewal, which allows four attempts.
 func failoverWithin(left time.Duration) time.Duration {
-	return min(max(left/6, minFailoverAfter), failoverAfter)
+	return min(max(left*2/3/4, minFailoverAfter), failoverAfter)
 }
 
 // keepAll begins to renew the leases of one response.
@@ -148,6 +152,36 @@ func (l *keptLease) awaitConfirmation() {
 	case <-l.ctx.Done():
 	case <-l.run.receiving.Done():
 	}
+}
+
+// lossBeforeStart returns the error to report for a lease that has ended before its handler could start.
+func (l *keptLease) lossBeforeStart() error {
+	if wasInDoubt := l.confirmed != nil; wasInDoubt {
+		return errExpiredOnArrival
+	}
+	return ErrLeaseLost
+}
+
+// longWithoutExpiry takes the place of the lease's length in [keptLease.warnIfLong] if the lease never expires.
+const longWithoutExpiry = 5 * time.Minute
+
+// warnIfLong logs a handler that has outlasted the length of a lease that was just renewed until end. It does so again
+// whenever that time has doubled.
+func (l *keptLease) warnIfLong(end time.Time) {
+	started := l.started.Load()
+	if started == nil {
+		return
+	}
+	length := longWithoutExpiry
+	if !end.IsZero() {
+		length = time.Until(end)
+	}
+	running := time.Since(*started)
+	if running < max(length, 2*l.warnedAt) {
+		return
+	}
+	l.warnedAt = running
+	go l.run.log(slog.LevelWarn, "a handler has been running for longer than its lease, and may hang", "id", l.delivery.ID, "for", running.Round(time.Second).String())
 }
 
 // ageOf returns how old the response to a request may be. Only the wall clock runs while the machine is suspended.

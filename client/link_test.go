@@ -120,15 +120,12 @@ type distantNode struct{}
 func (distantNode) RoundTrip(r *http.Request) (*http.Response, error) {
 	sleep(r.Context(), time.Second)
 	w := httptest.NewRecorder()
-	if r.Header.Get(headerLease) == "" {
-		_, _ = w.Write(appendBatch(nil, batchOutcomes, indexes(2), func(b []byte, _ int) []byte {
-			return append(binary.AppendUvarint(b, http.StatusNoContent), 0)
-		}))
-	} else {
-		w.Header().Set(headerExpires, time.Now().Add(time.Minute).Format(time.RFC3339))
-		w.Header().Set(headerRemaining, "60000")
-		w.WriteHeader(http.StatusNoContent)
-	}
+	w.Header().Set(headerRemaining, "60000")
+	_, _ = w.Write(appendBatch(nil, batchOutcomes, indexes(2), func(b []byte, i int) []byte {
+		const serverNowMs = 1_000_000
+		b = append(binary.AppendUvarint(b, http.StatusNoContent), outcomeLeaseExpiresAt)
+		return binary.AppendUvarint(b, uint64(serverNowMs+60_000+i*1_000))
+	}))
 	return w.Result(), nil
 }
 
@@ -139,8 +136,8 @@ func TestSharedRenewalsTakeOneRoundTrip(t *testing.T) {
 			t.Fatal(err)
 		}
 		start := time.Now()
-		for _, r := range c.renewAll(t.Context(), []string{"a", "b"}, 0) {
-			if r.err != nil || time.Since(start) != time.Second || time.Until(r.end) != time.Minute {
+		for i, r := range c.renewAll(t.Context(), []string{"a", "b"}, 0) {
+			if r.err != nil || time.Since(start) != time.Second || time.Until(r.end) != time.Minute+time.Duration(i)*time.Second {
 				t.Errorf("%+v after %v", r, time.Since(start))
 			}
 		}

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"strconv"
@@ -15,35 +16,28 @@ type renewal struct {
 	err       error
 }
 
-// renewAll renews leases of one queue. The response to a batch does not say how much time remains, so one
-// lease is renewed alone at the same time, and its remaining time stands for all.
+const (
+	// renewEvery is the longest pause between renewals, which also tell a handler that its message was cancelled.
+	renewEvery = 4 * time.Second
+	// renewBriefAfter is when a brief lease gets its queue's full length.
+	renewBriefAfter = time.Second
+)
+
+// renewAll renews leases in one request. A guarded lease stays guarded.
 func (c *Client) renewAll(ctx context.Context, leases []string, leaseFor time.Duration) []renewal {
-	renewals := make([]renewal, len(leases))
-	first := make(chan renewal, 1)
-	go func() { first <- c.renew(ctx, leases[0], leaseFor) }()
-	if len(leases) > 1 {
-		settles := make([]Settle, len(leases))
-		for i, lease := range leases {
-			settles[i] = Settle{Lease: lease, Op: OpRenew, LeaseFor: leaseFor}
-		}
-		outcomes, _ := c.runBatch(ctx, len(settles), c.settleBatch(settles))
-		for i, o := range outcomes {
-			if renewals[i].expiresAt = o.leaseExpiresAt; o.err != nil {
-				renewals[i].err = o.err
-			}
-		}
+	settles := make([]Settle, len(leases))
+	for i, lease := range leases {
+		settles[i] = Settle{Lease: lease, Op: OpRenew, LeaseFor: leaseFor, keepsGuard: true}
 	}
-	renewals[0] = <-first
-	sample := &renewals[0]
-	for i := 1; i < len(renewals); i++ {
-		switch r := &renewals[i]; {
-		case r.err != nil:
-		case leaseGone(sample.err):
-			*r, sample = c.renew(ctx, leases[i], leaseFor), r
-		case sample.err != nil || sample.end.IsZero() || r.expiresAt.IsZero():
-			*r = *sample
-		default:
-			r.end = sample.end.Add(r.expiresAt.Sub(sample.expiresAt))
+	if len(settles) == 1 {
+		return []renewal{c.renew(ctx, settles[0])}
+	}
+	outcomes, _ := c.runBatch(ctx, len(settles), c.settleBatch(settles))
+	renewals := make([]renewal, len(leases))
+	for i, o := range outcomes {
+		renewals[i] = renewal{expiresAt: o.leaseExpiresAt, end: o.leaseEnd}
+		if o.err != nil {
+			renewals[i].err = o.err
 		}
 	}
 	return renewals
@@ -69,7 +63,7 @@ func (c *Client) keepDuringDownload(ctx context.Context, k call, a *response) (s
 		a.renewed = map[string]renewal{}
 		for len(leases) > 0 && ctx.Err() == nil {
 			for i, r := range keeper.renewAll(ctx, leases, time.Duration(seconds)*time.Second) {
-				if r.err == nil {
+				if r.err == nil && !r.end.IsZero() {
 					a.renewed[leases[i]], left = r, time.Until(r.end)
 					expiry.Reset(left)
 				}
@@ -100,56 +94,75 @@ func (c *Client) leasesOf(ctx context.Context, k call, header http.Header) (leas
 }
 
 // renewer renews a consumer's leases in shared requests. A lease is due when a third of its remaining time
-// has passed. Leases that are halfway there are renewed with it, so the number of requests depends on the
-// length of the leases and not on their number.
+// has passed, or after [renewEvery]. Leases that are halfway there are renewed with it, so the number of
+// requests does not depend on the number of leases.
 type renewer struct {
-	due chan struct{}
+	due wakeup
 
 	mu     sync.Mutex
 	leases map[*keptLease]*renewalTimes
 }
 
 type renewalTimes struct {
-	earliest, end time.Time
-	due, expiry   *time.Timer
+	earliest time.Time
+	end      time.Time // zero if the lease never expires
+	due      *time.Timer
+	expiry   *time.Timer // nil if the lease never expires
+}
+
+// pauseWithin returns a part of the time until a lease ends, but at most [renewEvery].
+func pauseWithin(end time.Time, parts time.Duration) time.Duration {
+	if end.IsZero() {
+		return renewEvery
+	}
+	return min(time.Until(end)/parts, renewEvery)
 }
 
 func newRenewer() *renewer {
-	return &renewer{due: make(chan struct{}, 1), leases: map[*keptLease]*renewalTimes{}}
+	return &renewer{due: make(wakeup, 1), leases: map[*keptLease]*renewalTimes{}}
 }
 
 func (n *renewer) add(l *keptLease) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.schedule(l, l.delivery.end, (time.Until(l.delivery.end)-l.delivery.age)/3)
+	d := l.delivery
+	pause := renewEvery
+	if !d.end.IsZero() {
+		pause = pauseWithin(d.end.Add(-d.age), 3)
+	}
+	if d.brief {
+		pause = min(pause, renewBriefAfter)
+	}
+	n.schedule(l, d.end, pause)
 }
 
 func (n *renewer) remove(l *keptLease) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.schedule(l, time.Time{}, 0)
+	n.unschedule(l)
 }
 
-// schedule makes a lease due after a pause, or never if end is zero. The caller must hold n.mu.
-func (n *renewer) schedule(l *keptLease, end time.Time, pause time.Duration) {
-	if old := n.leases[l]; old != nil {
-		old.due.Stop()
-		old.expiry.Stop()
-		delete(n.leases, l)
-	}
-	if end.IsZero() {
+// unschedule stops the timers of a lease. The caller must hold n.mu.
+func (n *renewer) unschedule(l *keptLease) {
+	old := n.leases[l]
+	if old == nil {
 		return
 	}
-	n.leases[l] = &renewalTimes{
-		earliest: time.Now().Add(pause / 2), end: end,
-		expiry: time.AfterFunc(time.Until(end), func() { l.cancel(ErrLeaseLost) }),
-		due: time.AfterFunc(pause, func() {
-			select {
-			case n.due <- struct{}{}:
-			default:
-			}
-		}),
+	old.due.Stop()
+	if old.expiry != nil {
+		old.expiry.Stop()
 	}
+	delete(n.leases, l)
+}
+
+// schedule makes a lease due after a pause. The caller must hold n.mu.
+func (n *renewer) schedule(l *keptLease, end time.Time, pause time.Duration) {
+	n.unschedule(l)
+	times := &renewalTimes{earliest: time.Now().Add(pause / 2), end: end, due: time.AfterFunc(pause, n.due.signal)}
+	if !end.IsZero() {
+		times.expiry = time.AfterFunc(time.Until(end), func() { l.cancel(ErrLeaseLost) })
+	}
+	n.leases[l] = times
 }
 
 // run renews leases until ctx ends.
@@ -171,10 +184,11 @@ func (n *renewer) renewDue(ctx context.Context) {
 	n.mu.Lock()
 	now := time.Now()
 	for l, times := range n.leases {
-		if !now.Before(times.earliest) && now.Before(times.end) {
+		end := cmp.Or(times.end, now.Add(DefaultRetryFor))
+		if !now.Before(times.earliest) && now.Before(end) {
 			due, tokens = append(due, l), append(tokens, l.delivery.Lease)
-			if times.end.After(lastEnd) {
-				lastEnd = times.end
+			if end.After(lastEnd) {
+				lastEnd = end
 			}
 		}
 	}
@@ -196,7 +210,8 @@ func (n *renewer) record(l *keptLease, r renewal, requested time.Time) {
 	switch times := n.leases[l]; {
 	case times == nil: // The message was settled meanwhile.
 	case r.err == nil:
-		n.schedule(l, r.end, time.Until(r.end)/3)
+		n.schedule(l, r.end, pauseWithin(r.end, 3))
+		l.warnIfLong(r.end)
 		if r.end.IsZero() || ageOf(requested) < time.Until(r.end) {
 			select {
 			case l.confirmed <- struct{}{}:
@@ -204,10 +219,10 @@ func (n *renewer) record(l *keptLease, r renewal, requested time.Time) {
 			}
 		}
 	case leaseGone(r.err):
-		n.schedule(l, time.Time{}, 0)
+		n.unschedule(l)
 		l.lose()
 	default:
-		n.schedule(l, times.end, min(max(time.Until(times.end)/4, firstPause), errorPause))
+		n.schedule(l, times.end, max(pauseWithin(times.end, 4), firstPause))
 		l.run.reportLater(l.delivery, r.err)
 	}
 }

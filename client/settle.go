@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"time"
 )
@@ -22,9 +23,15 @@ const (
 	OpFail
 	OpDiscard
 	OpRenew
+	OpPostpone
 )
 
-var opRoutes = map[Op]string{OpAck: "ack", OpNack: "nack", OpRelease: "release", OpFail: "fail", OpDiscard: "discard", OpRenew: "renew"}
+var opRoutes = map[Op]string{
+	OpAck: "ack", OpNack: "nack", OpRelease: "release", OpFail: "fail", OpDiscard: "discard", OpRenew: "renew", OpPostpone: "postpone",
+}
+
+// returnsMessage reports whether the operation puts a message back without counting a retry.
+func (op Op) returnsMessage() bool { return op == OpRelease || op == OpPostpone }
 
 // Settle is an operation on a lease with its options, for [Client.Settle] and
 // [Client.SettleBatch]. Durations are rounded up to whole seconds. An option that the
@@ -32,13 +39,13 @@ var opRoutes = map[Op]string{OpAck: "ack", OpNack: "nack", OpRelease: "release",
 type Settle struct {
 	Lease string
 	Op    Op
-	// Delay is how long the message stays invisible after an OpRelease or OpNack. Zero means no
+	// Delay is how long the message stays invisible after an OpRelease, OpPostpone or OpNack. Zero means no
 	// delay after a release, and the queue's retry backoff after a nack.
 	Delay time.Duration
 	// Backoff is an alternative to Delay that can also request no delay after a nack. If it is not nil, it
 	// overrides the queue's retry backoff, even if it points to zero.
 	Backoff *time.Duration
-	// Reason says why an OpNack or OpFail was necessary. Its first 256 bytes are stored
+	// Reason says why an OpNack, OpPostpone or OpFail was necessary. Its first 256 bytes are stored
 	// with the message.
 	Reason string
 	// LeaseFor is how long the lease lasts after an OpRenew. Zero selects the queue's lease
@@ -47,9 +54,34 @@ type Settle struct {
 	// KeepPlace puts the message of an OpRelease without a delay back where it was, instead of behind the backlog,
 	// unless its queue has tenants. It applies to all releases of a batch.
 	KeepPlace bool
+
+	keepsGuard bool // whether an OpRenew leaves a guarded last attempt uncounted; it applies to all renewals of a batch
 }
 
-const preferPlace = "keep-place"
+// These are values of the Prefer header.
+const (
+	preferPlace = "keep-place"
+	preferBrief = "brief-lease"
+	preferGuard = "guard-last-attempt"
+)
+
+// prefer adds a value to the Prefer header of a request.
+func (k call) prefer(value string) {
+	if earlier := k.header.Get("Prefer"); earlier != "" {
+		value = earlier + ", " + value
+	}
+	k.header.Set("Prefer", value)
+}
+
+// preferFor adds the preferences that any of the operations has.
+func (k call) preferFor(settles ...Settle) {
+	if slices.ContainsFunc(settles, func(s Settle) bool { return s.KeepPlace }) {
+		k.prefer(preferPlace)
+	}
+	if slices.ContainsFunc(settles, func(s Settle) bool { return s.keepsGuard }) {
+		k.prefer(preferGuard)
+	}
+}
 
 // check rejects options that could not take effect.
 func (s *Settle) check() error {
@@ -57,12 +89,12 @@ func (s *Settle) check() error {
 	switch {
 	case !known:
 		return fmt.Errorf("%d is not an operation on a lease", s.Op)
-	case (s.Delay != 0 || s.Backoff != nil) && s.Op != OpNack && s.Op != OpRelease:
-		return fmt.Errorf("a delay applies only to nack and release, not to %s", route)
+	case (s.Delay != 0 || s.Backoff != nil) && s.Op != OpNack && !s.Op.returnsMessage():
+		return fmt.Errorf("a delay applies only to nack, release and postpone, not to %s", route)
 	case s.Delay != 0 && s.Backoff != nil && s.Delay != *s.Backoff:
 		return errors.New("set Delay or Backoff, not both")
-	case s.Reason != "" && s.Op != OpNack && s.Op != OpFail:
-		return fmt.Errorf("a reason applies only to nack and fail, not to %s", route)
+	case s.Reason != "" && s.Op != OpNack && s.Op != OpFail && s.Op != OpPostpone:
+		return fmt.Errorf("a reason applies only to nack, postpone and fail, not to %s", route)
 	case s.KeepPlace && s.Op != OpRelease:
 		return fmt.Errorf("KeepPlace applies only to release, not to %s", route)
 	case s.LeaseFor != 0 && s.Op != OpRenew:
@@ -116,12 +148,7 @@ func (c *Client) Release(ctx context.Context, lease string, delay time.Duration)
 // The message keeps the reason, and the delay does not restart its retention. If that ends, the message moves to
 // the dead-letter queue, if there is one.
 func (c *Client) Postpone(ctx context.Context, lease string, delay time.Duration, reason string) error {
-	k := c.settleCall(Settle{Lease: lease, Op: OpRelease, Delay: delay, Reason: reason})
-	k.path = c.inSpool("/postpone")
-	end := c.beginSettlement(ctx, lease, OpRelease)
-	_, err := c.do(ctx, k)
-	end(err == nil)
-	return err
+	return c.Settle(ctx, Settle{Lease: lease, Op: OpPostpone, Delay: delay, Reason: reason})
 }
 
 // Settle performs one operation on a lease, with options.
@@ -144,9 +171,7 @@ func (c *Client) settleCall(s Settle) call {
 	if s.Reason != "" {
 		k.header.Set(headerReason, url.PathEscape(truncateReason(s.Reason)))
 	}
-	if s.KeepPlace {
-		k.header.Set("Prefer", preferPlace)
-	}
+	k.preferFor(s)
 	if s.Op != OpRenew {
 		k = c.repeatable(k)
 	}
@@ -165,12 +190,12 @@ func (c *Client) RenewFor(ctx context.Context, lease string, leaseFor time.Durat
 	if leaseFor < 0 {
 		return time.Time{}, invalid(errNegativeLease)
 	}
-	r := c.renew(ctx, lease, leaseFor)
+	r := c.renew(ctx, Settle{Lease: lease, Op: OpRenew, LeaseFor: leaseFor})
 	return r.expiresAt, r.err
 }
 
-func (c *Client) renew(ctx context.Context, lease string, leaseFor time.Duration) renewal {
-	a, err := c.do(ctx, c.settleCall(Settle{Lease: lease, Op: OpRenew, LeaseFor: leaseFor}))
+func (c *Client) renew(ctx context.Context, s Settle) renewal {
+	a, err := c.do(ctx, c.settleCall(s))
 	if err != nil {
 		return renewal{err: err}
 	}

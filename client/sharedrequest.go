@@ -183,7 +183,7 @@ func mayBeCausedBySharing(e *Error) bool {
 	if e == nil || e.Outcome != Refused || e.retriable() {
 		return false
 	}
-	return e.Kind == "" || e.Kind == PredecessorFailed
+	return e.Kind == "" || e.Kind == PredecessorFailed || e.Kind == CallForgotten // Another's doubt keeps a call from starting anew.
 }
 
 // indexes returns the numbers from 0 to n-1.

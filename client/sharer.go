@@ -9,7 +9,7 @@ import (
 
 const (
 	// With so many requests of a lane in flight, new operations wait for one to end.
-	maxSendRequests, maxSettleRequests = 2, 4
+	maxSendRequests, maxSettleRequests = 2, 2
 	// maxSharingWait limits that wait, so that slow requests do not hold up new operations.
 	maxSharingWait = 20 * time.Millisecond
 	maxSharedBytes = firstBatchBytes

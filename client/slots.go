@@ -13,6 +13,8 @@ const (
 	prefetchFor = 50 * time.Millisecond
 	// startWithin is how long a prefetched message may wait for a handler before it is released.
 	startWithin = 250 * time.Millisecond
+	// fastWithin is the usual time of a handler below which its consumer asks for brief leases.
+	fastWithin = time.Second
 )
 
 // maxReceives limits a consumer's concurrent receives. More would only make each batch smaller.
@@ -71,8 +73,9 @@ func (w wakeup) await(ctx context.Context) {
 
 // demand is the size of a receive.
 type demand struct {
-	count int // the messages that start at once
-	ahead int // the messages that may follow them
+	count int  // the messages that start at once
+	ahead int  // the messages that may follow them
+	fast  bool // whether the handlers have been fast so far
 }
 
 // awaitDemand waits until a receive may begin. It returns the zero demand once ctx has ended.
@@ -95,7 +98,7 @@ func (s *slots) beginReceive() demand {
 		s.surplus = 0
 	}
 	limit := s.batch.get()
-	d := demand{count: min(s.idle, s.handlers+s.surplus-s.held, limit)}
+	d := demand{count: min(s.idle, s.handlers+s.surplus-s.held, limit), fast: s.usual > 0 && s.usual < fastWithin}
 	if d.count <= 0 || s.hasWaiting || s.receives >= s.window {
 		return demand{}
 	}
@@ -190,13 +193,21 @@ func (s *slots) finish(took time.Duration) {
 	defer s.mu.Unlock()
 	s.idle++
 	s.signalRoom()
+	s.usual = cmp.Or(s.usual, took)
+	s.usual += (took - s.usual) / 16
 	if !s.prefetch {
 		return
 	}
-	s.usual = cmp.Or(s.usual, took)
-	s.usual += (took - s.usual) / 16
 	eachFinishes := int(prefetchFor / max(s.usual, time.Microsecond))
 	s.ahead = min(s.ahead+1, s.handlers*eachFinishes, maxBatchItems)
+}
+
+// skip frees the handler of a message that was not started.
+func (s *slots) skip() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.idle++
+	s.signalRoom()
 }
 
 // settled records that the consumer has ended a message's lease.

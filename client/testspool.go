@@ -149,7 +149,14 @@ func (s *TestSpool) DrainWith(queue string, handle func(context.Context, *Delive
 			err = call()
 		}
 		s.Client.kept.Delete(d.Lease)
-		if latest[d.ID] = err; !settled {
+		latest[d.ID] = err
+		later, postpones := errors.AsType[*notNowError](err)
+		switch {
+		case settled:
+		case postpones:
+			latest[d.ID] = nil
+			s.must(s.Client.Postpone(s.t.Context(), d.Lease, later.delay, failureReason(err)))
+		default:
 			s.settle(d, err)
 		}
 	}

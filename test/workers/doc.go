@@ -19,6 +19,7 @@
 //   - "settle" acks its own message, and then behaves like "wait". The command line cannot do that.
 //   - "publish" acks its message and publishes it to the topic "events". The command line cannot do that either.
 //   - "busy" postpones its message for an hour, with the reason "the service is busy". Nor can the command line do that.
+//   - "later" says "not now" for three seconds, with that reason, until the file "go" exists. Nor can the command line do that.
 //   - "forward" sends one message without a key to the queue "next", with a timeout of two minutes.
 //   - "import" sends the messages of the file "batch.json" to that queue.
 package workers

@@ -71,6 +71,10 @@ func handle(ctx context.Context, c *client.Client, d *client.Delivery) error {
 		time.Sleep(500 * time.Millisecond)
 	case "invalid":
 		return client.Permanent(errors.New("no such customer"))
+	case "later":
+		if !exists("go") {
+			return client.NotNow(3*time.Second, errors.New("the service is busy"))
+		}
 	case "forward":
 		if _, err := c.Send(ctx, "next", client.Message{}); err != nil {
 			return err

@@ -56,6 +56,7 @@ func TestWorkers(t *testing.T) {
 					"hanging-tenant": hangingTenant, "hanging-first-job": hangingFirstJob, "urgent-first": urgentFirst,
 					"packet-loss": packetLoss, "gateway-error": gatewayError, "frozen": frozenDuringPoll, "short-freeze": shortFreeze,
 					"slow-jobs": slowJobsGetNothingAhead, "deleted-customer": deletedCustomer,
+					"brief-lease": briefThenFull, "purge": purgeStopsTheHandler, "long-job": longJobIsLogged,
 				} {
 					each.runInTurn(name+"/"+k.name, func(t *testing.T) { scenario(t, k, on) })
 				}
@@ -74,6 +75,7 @@ func TestWorkers(t *testing.T) {
 				if k.name != urlKind && k.name != "shell" {
 					each.runInTurn("own-settlement/"+k.name, func(t *testing.T) { ownSettlement(t, k, on) })
 					each.runInTurn("own-postponement/"+k.name, func(t *testing.T) { ownPostponement(t, k, on) })
+					each.runInTurn("not-now/"+k.name, func(t *testing.T) { notNow(t, k, on) })
 					each.runInTurn("full-spool/"+k.name, func(t *testing.T) { fullSpool(t, k, on) })
 				}
 				if k.name != "go" { // The Go Consumer leaves signal handling to the program that uses it.
@@ -144,7 +146,7 @@ func poison(t *testing.T, k kind, on target) {
 
 // fatalMessage checks that a message which kills its worker each time is the only one that fails.
 func fatalMessage(t *testing.T, k kind, on target) {
-	s := newSite(t, k, on, client.Settings{LeaseTimeoutSeconds: new(4), MaxRetries: new(4)})
+	s := newSite(t, k, on, client.Settings{LeaseTimeoutSeconds: new(4), MaxRetries: new(1)})
 	s.send("brief 1", "brief 2", "fatal", "brief 3", "brief 4")
 	worker := s.start("--concurrency", "8")
 	stats := s.await("every message is settled", func(c client.Counts) bool {

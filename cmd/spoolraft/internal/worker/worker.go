@@ -87,6 +87,7 @@ func (w *Worker) Run(ctx context.Context, api *client.Client) error {
 		AbandonAfter:    stopJobWithin,
 		OnError:         w.noteOutage,
 		OnDeliveryError: w.noteFailure,
+		Logger:          w.log,
 	}
 	jobs, done := "commands", "commands run"
 	if w.Service != nil {

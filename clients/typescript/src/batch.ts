@@ -13,6 +13,8 @@ const ITEM_WEIGHT = 128;
 export interface Success {
   status: number;
   id?: string;
+  /** When a renewed lease ends. */
+  deadline?: number;
 }
 
 export type Outcomes = (Success | Failure)[];

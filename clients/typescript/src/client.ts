@@ -169,7 +169,7 @@ export class Client<P extends object = AnyPayloads> extends Admin<P> {
   async postpone(delivery: Delivery, options?: CallOptions & { reason?: string; delayMs?: number }): Promise<void> {
     const { signal, ...rest } = options ?? {};
     const sameOptions = checked({ ...rest, delivery, op: "nack" });
-    const result = this.call(this.requests.postpone(sameOptions), { signal });
+    const result = this.call(this.requests.settle({ ...sameOptions, op: "postpone" }), { signal });
     delivery.leaseState.track(result);
     return result;
   }

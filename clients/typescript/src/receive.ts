@@ -2,7 +2,7 @@ import { Batch } from "./batch.js";
 import { hasKind, requestError, SpoolraftError } from "./errors.js";
 import type { Head } from "./link.js";
 import { Lease, Renewer } from "./renewer.js";
-import { type Grant, leaseRemaining, type Poll, type Requests } from "./requests.js";
+import { type Grant, inPlace, leaseRemaining, type Poll, type Requests, type Settle } from "./requests.js";
 import { FAILOVER_AFTER, failoverWithin, History, type Pace } from "./retry.js";
 import { now } from "./time.js";
 import type { Transport } from "./transport.js";
@@ -24,7 +24,7 @@ export class Receive {
     const onProgress = (head: Head) => {
       const left = leaseRemaining(head);
       if (renewer || now() - head.began <= left / 3) return;
-      renewer = new Renewer(transport, requests, poll.leaseMs);
+      renewer = new Renewer(transport, requests, poll);
       this.#keep(renewer, head.began + left).catch(requestError); // Without the list, the leases may expire.
     };
     try {
@@ -60,7 +60,9 @@ export class Receive {
     const grant = await transport.call(requests.leasesOf(poll), transport.pace(limits)).catch(requestError);
     if (grant instanceof SpoolraftError) return hasKind(grant, "receive_key_spent", "rate_limited") ? undefined : grant;
     const releases = grant.items.map(({ lease }) => ({ lease, op: "release" as const }));
-    const results = await new Batch(transport, requests.settleBatch, limits).run(releases);
+    const results = await new Batch<Settle>(transport, (part) => inPlace(requests.settleBatch(part)), limits).run(
+      releases,
+    );
     return results.find((result) => result instanceof SpoolraftError);
   }
 }

@@ -1,9 +1,12 @@
 import { Batch } from "./batch.js";
-import { leaseIsGone, requestError, SpoolraftError } from "./errors.js";
-import type { Requests } from "./requests.js";
+import { leaseIsGone, SpoolraftError } from "./errors.js";
+import type { Requests, Terms } from "./requests.js";
 import { ERROR_PAUSE, failoverWithin } from "./retry.js";
 import { clamp, now, sleep, stopwatch, TICK } from "./time.js";
 import type { Transport } from "./transport.js";
+
+const LONGEST_PAUSE = 4000; // Only a renewal tells a worker that its message was cancelled or purged.
+const USUAL_LENGTH = 300_000;
 
 export class Lease {
   /** When it may join the renewal of another lease. */
@@ -13,6 +16,10 @@ export class Lease {
   suspended = false;
   /** How long the last response may have waited in a buffer, and so how much earlier the lease may end. */
   age = 0;
+  /** How long a full lease lasts. It has the usual length until a response reports one. */
+  length = USUAL_LENGTH;
+  /** From this time on, a failed renewal is worth reporting. */
+  #reportFrom = now();
 
   constructor(
     readonly token: string,
@@ -27,15 +34,35 @@ export class Lease {
     return this.deadline - this.age - now();
   }
 
-  renewAfter(pause = (this.deadline - now()) / 3): void {
+  /** Takes the time until the deadline for the length of a full lease, if there is a deadline. */
+  noteFullLength(): void {
+    if (this.deadline < Infinity) this.length = this.deadline - now();
+  }
+
+  /** Plans the next renewal after a response has confirmed the lease, which has `left` to run. */
+  confirm(left: number, latest = LONGEST_PAUSE): void {
+    this.#reportFrom = now() + Math.min(left, this.length) / 3;
+    this.#renewAfter(Math.min(left / 3, latest));
+  }
+
+  /** Plans another attempt. It returns true for the first failure after a third of the lease has passed. */
+  noteFailure(): boolean {
+    this.#renewAfter(clamp((this.deadline - now()) / 6, 100, ERROR_PAUSE));
+    const worthReporting = now() >= this.#reportFrom;
+    if (worthReporting) this.#reportFrom = Infinity;
+    return worthReporting;
+  }
+
+  #renewAfter(pause: number): void {
     this.due = now() + pause;
     this.earliest = now() + pause / 2;
   }
 }
 
 /**
- * Renews leases of one queue in shared requests. A lease is due when a third of its remaining time has passed. Leases
- * that are halfway there are renewed with it, so the number of requests does not depend on the number of leases.
+ * Renews leases of one queue in shared requests. A lease is due when a third of its remaining time has passed, or after
+ * four seconds. Leases that are halfway there are renewed with it, so the number of requests does not depend on the
+ * number of leases.
  */
 export class Renewer {
   readonly leases = new Set<Lease>();
@@ -44,7 +71,7 @@ export class Renewer {
   constructor(
     private readonly transport: Transport,
     private readonly requests: Requests,
-    private readonly leaseMs: number | undefined,
+    private readonly terms: Terms,
   ) {}
 
   /** Renews until `closed` is set. */
@@ -54,53 +81,43 @@ export class Renewer {
       const ready = [...this.leases].filter((lease) => !lease.suspended && lease.earliest <= time && !lease.lost);
       if (!ready.some((lease) => lease.due <= time)) continue;
       let failure: SpoolraftError | undefined;
-      const elapsed = stopwatch();
-      for (const [i, result] of (await this.#renew(ready)).entries()) {
-        const lease = ready[i];
-        if (typeof result === "number") {
-          lease.deadline = result;
-          lease.age = elapsed();
-          lease.renewAfter();
-        } else if (leaseIsGone(result)) {
-          lease.deadline = Math.min(lease.deadline, now());
-        } else if (this.leases.has(lease)) {
-          lease.renewAfter(clamp((lease.deadline - now()) / 6, 100, ERROR_PAUSE));
-          failure = result;
-        }
+      for (const [lease, error] of await this.#renew(ready, this.terms)) {
+        const mayRecover = !leaseIsGone(error) && this.leases.has(lease);
+        if (mayRecover && lease.noteFailure()) failure = error;
       }
       if (failure) onError?.(failure);
     }
   }
 
-  /**
-   * Returns the new deadlines. The response to a batch does not say how much time remains, so one lease is renewed
-   * alone at the same time, and its remaining time stands for all.
-   */
-  async #renew(leases: Lease[]): Promise<(number | SpoolraftError)[]> {
-    const { transport, requests, leaseMs } = this;
+  /** Renews a lease at once and without its guard, so that the attempt counts. It returns the error if it cannot. */
+  async unguard(lease: Lease): Promise<SpoolraftError | undefined> {
+    const errors = await this.#renew([lease], { leaseMs: this.terms.leaseMs });
+    return errors.get(lease);
+  }
+
+  /** Moves the deadlines, and returns the errors of the leases that were not renewed. */
+  async #renew(leases: Lease[], terms: Terms): Promise<Map<Lease, SpoolraftError>> {
     const limits = {
       lastStart: () => leases.reduce((last, lease) => Math.max(last, this.leases.has(lease) ? lease.deadline : 0), 0),
       end: () => (this.closed ? 0 : Infinity),
       firstTimeout: failoverWithin(leases.reduce((first, lease) => Math.min(first, lease.deadline), Infinity)),
     };
-    const remaining = (token: string) =>
-      transport.call(requests.renew(token, leaseMs), transport.pace(limits)).then((end) => end - now(), requestError);
-
-    const [first, ...others] = leases.map((lease) => lease.token);
-    const batch = new Batch<string>(transport, (part) => requests.renewBatch(part, leaseMs), limits)
-      .run(others)
-      .then((outcomes) => ({ outcomes, renewedAt: now() }));
-    let left = await remaining(first);
-    const results = [typeof left === "number" ? now() + left : left];
-    const { outcomes, renewedAt } = await batch;
-    for (const [i, outcome] of outcomes.entries()) {
-      if (outcome instanceof SpoolraftError) {
-        results.push(outcome);
-        continue;
+    const batch = new Batch<string>(this.transport, (part) => this.requests.renewals(part, terms), limits);
+    const elapsed = stopwatch();
+    const results = await batch.run(leases.map((lease) => lease.token));
+    const errors = new Map<Lease, SpoolraftError>();
+    for (const [i, result] of results.entries()) {
+      const lease = leases[i];
+      if (result instanceof SpoolraftError) {
+        errors.set(lease, result);
+        if (leaseIsGone(result)) lease.deadline = Math.min(lease.deadline, now());
+      } else {
+        lease.deadline = result.deadline ?? Infinity;
+        lease.age = elapsed();
+        lease.noteFullLength();
+        lease.confirm(lease.deadline - now());
       }
-      if (leaseIsGone(left)) left = await remaining(others[i]);
-      results.push(typeof left === "number" ? renewedAt + left : left);
     }
-    return results;
+    return errors;
   }
 }

@@ -26,14 +26,22 @@ export interface Settle {
   reason?: string;
 }
 
-export interface Poll {
+/** What a receive or a renewal asks of its leases. */
+export interface Terms {
+  leaseMs?: number;
+  /** A suspect's last attempt does not count, until a renewal leaves this out. */
+  guard?: boolean;
+}
+
+export interface Poll extends Terms {
   queue: string;
   key: string;
   count: number;
   /** How many more messages it accepts, of those that a crash cannot fail. */
   ahead?: number;
   waitMs: number;
-  leaseMs?: number;
+  /** It asks for leases that end soon unless they are renewed. */
+  brief?: boolean;
   perGroup?: number;
 }
 
@@ -46,6 +54,8 @@ export interface Grant {
   took: number;
   /** The queue has its own retry backoff. */
   queueBackoff: boolean;
+  /** Its only item is a suspect on its last attempt. */
+  guarded: boolean;
 }
 
 function segment(what: string, name: string): string {
@@ -70,6 +80,11 @@ export function flag(value: boolean | undefined): "true" | undefined {
 
 export function expectStatus(status: number): (response: Response) => undefined {
   return (response) => void assert.equal(response.status, status);
+}
+
+/** Asks the cluster to put released messages back where they were, instead of behind the backlog. */
+export function inPlace<T>(request: Request<T>): Request<T> {
+  return preferring(request, { "keep-place": true });
 }
 
 /** Builds the requests for one spool. */
@@ -182,7 +197,8 @@ export class Requests {
   }
 
   /** Always receives a batch, because headers cannot carry large attributes. */
-  receive({ queue, key, count, ahead, waitMs, leaseMs, perGroup }: Poll): Request<Grant> {
+  receive(poll: Poll): Request<Grant> {
+    const { queue, key, count, ahead, waitMs, leaseMs, perGroup } = poll;
     const query = {
       max: count,
       waitSeconds: wholeSeconds(waitMs),
@@ -190,18 +206,20 @@ export class Requests {
       leaseSeconds: wholeSeconds(leaseMs),
       receiveKey: key,
     };
-    return {
+    const request = {
       ...post(`${this.queue(queue)}/recv-batch`, readGrant, query),
-      headers: { Prefer: "wait-for-rate-limit", "Spoolraft-Ahead": ahead || undefined },
+      headers: { "Spoolraft-Ahead": ahead || undefined },
       wait: 1000 * (query.waitSeconds ?? 0),
       finalKind: "rate_limited",
     };
+    return preferring(request, { "wait-for-rate-limit": true, ...leasePreferences(poll) });
   }
 
   /** Repeats a receive without waiting, and without its payloads. */
-  leasesOf({ queue, key }: Poll): Request<Grant> {
-    const query = { max: 1, waitSeconds: 0, receiveKey: key, leasesOnly: "true" };
-    return { ...post(`${this.queue(queue)}/recv-batch`, readGrant, query), finalKind: "rate_limited" };
+  leasesOf(poll: Poll): Request<Grant> {
+    const query = { max: 1, waitSeconds: 0, receiveKey: poll.key, leasesOnly: "true" };
+    const request = { ...post(`${this.queue(poll.queue)}/recv-batch`, readGrant, query), finalKind: "rate_limited" };
+    return preferring(request, leasePreferences(poll));
   }
 
   settle({ lease, op, delayMs, reason }: Settle): Request<undefined> {
@@ -213,11 +231,6 @@ export class Requests {
         "Spooler-Reason": reason ? encodeURIComponent(truncate(reason)) : undefined,
       },
     };
-  }
-
-  /** No batch can carry it. */
-  postpone(settle: Omit<Settle, "op">): Request<undefined> {
-    return this.settle({ ...settle, op: "postpone" });
   }
 
   readonly settleBatch = (settles: Settle[]): Request<Outcomes> => {
@@ -243,12 +256,34 @@ export class Requests {
     };
   }
 
-  renewBatch(leases: string[], leaseMs: number | undefined): Request<Outcomes> {
+  /** Each success has a `deadline`. A single lease takes the single route, by which proxies and metrics know it. */
+  renewals(leases: string[], { leaseMs, guard }: Terms): Request<Outcomes> {
+    const request = leases.length === 1 ? this.#renewItem(leases[0], leaseMs) : this.#renewBatch(leases, leaseMs);
+    return preferring(request, leasePreferences({ guard }));
+  }
+
+  #renewItem(lease: string, leaseMs: number | undefined): Request<Outcomes> {
+    const renew = this.renew(lease, leaseMs);
+    return { ...renew, read: (response) => [{ status: response.status, deadline: renew.read(response) }] };
+  }
+
+  #renewBatch(leases: string[], leaseMs: number | undefined): Request<Outcomes> {
     return {
-      ...post(`${this.spool}/settle-batch`, (response) => readOutcomes(response, leases.length, false)),
+      ...post(`${this.spool}/settle-batch`, (response) => readRenewals(response, leases.length)),
       ...json({ items: leases.map((lease) => ({ lease, op: "renew", leaseSeconds: wholeSeconds(leaseMs) })) }),
     };
   }
+}
+
+type Preferences = Record<string, boolean | undefined>;
+
+function leasePreferences({ brief, guard }: Pick<Poll, "brief" | "guard">): Preferences {
+  return { "brief-lease": brief, "guard-last-attempt": guard };
+}
+
+function preferring<T>(request: Request<T>, preferences: Preferences): Request<T> {
+  const wanted = Object.keys(preferences).filter((name) => preferences[name]);
+  return { ...request, headers: { ...request.headers, Prefer: wanted.join(", ") || undefined } };
 }
 
 function post<T>(path: string, read: Request<T>["read"], query?: Fields): Request<T> {
@@ -310,6 +345,20 @@ function readOutcomes(response: Response, count: number, receipt: boolean): Outc
   });
 }
 
+/** The remaining time is that of the first lease with an end. The others differ from it as their ends do. */
+function readRenewals(response: Response, count: number): Outcomes {
+  const outcomes: ((Success & { leaseExpiresAt?: string }) | Failure)[] = readOutcomes(response, count, false);
+  let firstEnd: number | undefined;
+  return outcomes.map((outcome) => {
+    if (outcome instanceof Failure) return outcome;
+    const { status, leaseExpiresAt } = outcome;
+    if (!leaseExpiresAt) return { status, deadline: Infinity };
+    const end = Date.parse(leaseExpiresAt);
+    firstEnd ??= end;
+    return { status, deadline: leaseDeadline(response, leaseExpiresAt) + (end - firstEnd) };
+  });
+}
+
 function readGrant(response: Response): Grant {
   const took = now() - response.began;
   const items: Received[] = response.status === 204 ? [] : JSON.parse(response.body.toString()).items;
@@ -318,7 +367,9 @@ function readGrant(response: Response): Grant {
     "A lease is missing.",
   );
   const deadlines = items.map((item) => leaseDeadline(response, item.leaseExpiresAt));
-  return { items, deadlines, took, queueBackoff: response.headers["spooler-retry-backoff"] === "true" };
+  const queueBackoff = response.headers["spooler-retry-backoff"] === "true";
+  const guarded = response.headers["spoolraft-guarded"] === "true";
+  return { items, deadlines, took, queueBackoff, guarded };
 }
 
 /** Uses only the server's clock, because the client's may differ. */

@@ -49,8 +49,7 @@ const SETTLE_GRACE = 5000; // A settlement is tried for this long after the drai
 const START_WITHIN = 5000; // A message that a blocked event loop has not started by then goes back to its queue.
 const START_AHEAD_WITHIN = 250; // A prefetched message goes back after this time, whatever has kept it waiting.
 const BLOCKED_AFTER = 2 * TICK; // An event loop that takes longer to respond counts as blocked.
-const FULL_PAUSE = 200; // A message whose successor found no room keeps its slot this long, which slows futile calls.
-const FULL_DELAY = 2000; // It then waits this long in its queue.
+const EXTEND_BRIEF_AFTER = 1000; // A job that still runs by then gets its queue's full lease.
 const LONGEST_BACKOFF = 300_000;
 
 interface Job {
@@ -106,9 +105,9 @@ export class Engine {
   ) {
     this.#transport = new Transport(plan.config);
     this.#requests = new Requests(plan.config.spool);
-    this.#renewer = new Renewer(this.#transport, this.#requests, plan.leaseMs);
+    this.#renewer = new Renewer(this.#transport, this.#requests, { leaseMs: plan.leaseMs, guard: true });
     this.#settler = new Settler(this.#transport, this.#requests);
-    this.#prefetch = new Prefetch(plan.concurrency);
+    this.#prefetch = new Prefetch(plan.concurrency, plan.prefetch);
   }
 
   async run(): Promise<void> {
@@ -190,19 +189,21 @@ export class Engine {
   /** Polls with one receive key, until it gets messages or the key is spent. */
   async #receive(): Promise<void> {
     const { queue, leaseMs } = this.plan;
-    const poll = { queue, key: randomUUID(), count: 0, waitMs: POLL_WAIT, leaseMs };
+    const poll = { queue, key: randomUUID(), count: 0, waitMs: POLL_WAIT, leaseMs, guard: true, brief: false };
     const receive = new Receive(this.#transport, this.#requests, poll);
     let failed: Pace | undefined;
     let rejections = 0;
     while (this.#wantsMessages) {
       Object.assign(poll, this.#demand);
+      poll.brief = this.#prefetch.fast && leaseMs === undefined;
       const pace = this.#receivePace(failed);
       const elapsed = stopwatch();
       const result = await receive.call(pace).catch(requestError);
       rejections = result instanceof SpoolraftError && mayBeFromGateway(result) ? rejections + 1 : 0;
       if (!(result instanceof SpoolraftError)) {
         this.#hasReceived = true;
-        if (result.items.length > 0) return this.#offer(result, await this.#keep(result, elapsed()), poll.count);
+        if (result.items.length > 0)
+          return this.#offer(result, await this.#keep(result, elapsed(), poll.brief), poll.count);
         failed = undefined;
         continue;
       }
@@ -236,11 +237,12 @@ export class Engine {
   }
 
   /** Has the leases renewed. It resolves once each is known to hold or to be lost, or when the shutdown begins. */
-  async #keep({ items, deadlines }: Grant, age: number): Promise<Lease[]> {
+  async #keep({ items, deadlines }: Grant, age: number, brief: boolean): Promise<Lease[]> {
     const leases = items.map((item, index) => new Lease(item.lease, deadlines[index]));
     for (const lease of leases) {
       lease.age = age;
-      lease.renewAfter(lease.surelyLeft / 3);
+      if (!brief) lease.noteFullLength();
+      lease.confirm(lease.surelyLeft, brief ? EXTEND_BRIEF_AFTER : undefined);
       this.#renewer.leases.add(lease);
     }
     while (!this.#stopping && leases.some((lease) => lease.surelyLeft <= 0 && !lease.lost)) await sleep(TICK / 10);
@@ -381,23 +383,14 @@ export class Engine {
   #freeSlot(job: Job, at: number): void {
     this.#occupying--;
     const took = Math.max(at - job.offer.takenAt[job.index], 0);
-    if (this.plan.prefetch && hasStarted(job)) this.#prefetch.noteJob(took);
+    if (hasStarted(job)) this.#prefetch.noteJob(took);
     this.#changed();
   }
 
-  #settleUnsuccessful(job: Job, verdict: Verdict): Promise<void> {
-    if (verdict.op === "postpone") return this.#postpone(job, verdict);
+  async #settleUnsuccessful(job: Job, verdict: Verdict): Promise<void> {
+    if (verdict.holdMs) await this.#pause(verdict.holdMs);
     if (verdict.op !== "nack") return this.#settle(job, verdict);
     return now() >= this.#drainDeadline ? this.#settle(job, { op: "release" }) : this.#retry(job, verdict);
-  }
-
-  /** Returns a message without counting a retry. If that fails, it releases the message. */
-  async #postpone(job: Job, { reason }: Verdict): Promise<void> {
-    await this.#pause(FULL_PAUSE);
-    const settle = { lease: job.lease.token, reason, delayMs: FULL_DELAY };
-    if (!(await this.#settler.tryPostpone(settle, { firstTimeout: failoverWithin(job.lease.deadline) }))) {
-      await this.#settle(job, { op: "release", delayMs: FULL_DELAY });
-    }
   }
 
   async #retry(job: Job, { reason, delayMs }: Verdict): Promise<void> {

@@ -4,8 +4,10 @@ import { MAX_ITEMS } from "../batch.js";
 const HORIZON = 50;
 /** The weight of one job in the average duration. */
 const WEIGHT = 1 / 16;
+/** A worker is fast while its jobs usually take less than this. */
+const FAST_BELOW = 1000;
 
-/** Decides how many messages a worker may lease beyond its idle handlers. */
+/** Follows the speed of a worker's handlers, and decides how many messages it may lease beyond the idle ones. */
 export class Prefetch {
   #ahead = 0;
   /**
@@ -16,13 +18,20 @@ export class Prefetch {
   /** How long a job usually keeps its handler. */
   #usual: number | undefined;
 
-  constructor(private readonly slots: number) {}
+  constructor(
+    private readonly slots: number,
+    private readonly enabled: boolean,
+  ) {}
+
+  get fast(): boolean {
+    return this.#usual !== undefined && this.#usual < FAST_BELOW;
+  }
 
   noteJob(took: number): void {
     const before = this.#usual ?? took;
     this.#usual = before + WEIGHT * (took - before);
     const finishedSoon = this.slots * Math.floor(HORIZON / this.#usual);
-    this.#ahead = Math.min(this.#ahead + 1, finishedSoon, MAX_ITEMS);
+    if (this.enabled) this.#ahead = Math.min(this.#ahead + 1, finishedSoon, MAX_ITEMS);
   }
 
   /** Records how many messages a receive has brought, and for how many idle handlers it had asked. */

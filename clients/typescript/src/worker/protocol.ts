@@ -33,6 +33,8 @@ export interface Verdict {
   op: "ack" | "nack" | "fail" | "release" | "postpone" | "none";
   reason?: string;
   delayMs?: number;
+  /** How long the job keeps its slot before it is settled. */
+  holdMs?: number;
 }
 
 export type ToEngine =

@@ -1,9 +1,9 @@
 import { MAX_ITEMS, outcomeAt } from "../batch.js";
 import type { SpoolraftError } from "../errors.js";
-import type { Requests, Settle } from "../requests.js";
+import { inPlace, type Requests, type Settle } from "../requests.js";
 import { Failure, GATEWAY_ERRORS, History, isTemporary, type Limits, mayBeFromGateway, type Pace } from "../retry.js";
 import { type Member, Sharer } from "../sharer.js";
-import type { Request, Transport } from "../transport.js";
+import type { Transport } from "../transport.js";
 
 const MAX_REQUESTS = 8;
 
@@ -44,12 +44,6 @@ export class Settler {
     }
   }
 
-  /** Makes one attempt, and reports whether it has succeeded. */
-  async tryPostpone(settle: Omit<Settle, "op">, limits: Limits): Promise<boolean> {
-    const request = this.requests.postpone(settle);
-    return !((await this.transport.attempt(request, this.transport.pace(limits))) instanceof Failure);
-  }
-
   async #request(members: Member<Attempt, Failure | undefined>[]): Promise<void> {
     const { transport, requests } = this;
     const attempts = members.map((member) => member.value);
@@ -70,9 +64,4 @@ export class Settler {
       resolve(outcome instanceof Failure ? outcome : undefined);
     }
   }
-}
-
-/** Asks the cluster to put released messages back where they were, instead of behind the backlog. */
-function inPlace<T>(request: Request<T>): Request<T> {
-  return { ...request, headers: { ...request.headers, Prefer: "keep-place" } };
 }

@@ -24,6 +24,8 @@ import { Slots } from "./slots.js";
 import { runEngine } from "./thread.js";
 
 const LONGEST_DELAY = 7 * 24 * 3600_000;
+const FULL_PAUSE = 200; // A message whose successor found no room keeps its slot this long, which slows futile calls.
+const FULL_DELAY = 2000; // It then waits this long in its queue.
 
 export interface WorkerOptions<T = unknown> {
   /** How many messages are handled at a time. The default is 1. */
@@ -226,7 +228,11 @@ export class Worker<P extends object = AnyPayloads, Q extends Name<P> = Name<P>>
       error = Object.assign(new Error(reason, { cause: error }), { name: "TimeoutError" });
     }
     if (op === "nack" && call.delivery.leaseState.foundNoRoom) {
-      this.#post({ type: "verdict", job, verdict: { op: "postpone", reason } });
+      this.#post({
+        type: "verdict",
+        job,
+        verdict: { op: "postpone", reason, delayMs: FULL_DELAY, holdMs: FULL_PAUSE },
+      });
     } else {
       const delayMs = op === "nack" ? this.#backoff(call.delivery, error) : undefined;
       this.#post({ type: "verdict", job, verdict: { op, reason, delayMs } });

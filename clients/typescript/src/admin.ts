@@ -271,8 +271,8 @@ export class Admin<P extends object> {
   }
 
   /**
-   * Discards a stored message, even a leased one, whose worker notices that at its next renewal. If a response is lost,
-   * the retry gets `stale_token` and throws an OutcomeUnknownError. `find` tells what happened.
+   * Discards a stored message, even a leased one, whose worker notices that within five seconds. If a response is
+   * lost, the retry gets `stale_token` and throws an OutcomeUnknownError. `find` tells what happened.
    */
   async cancel(handle: string, options?: CallOptions): Promise<void> {
     return this.call(this.requests.discardByHandle(handle), options);

@@ -19,7 +19,7 @@ export class Lease {
   /** How long a full lease lasts. It has the usual length until a response reports one. */
   length = USUAL_LENGTH;
   /** From this time on, a failed renewal is worth reporting. */
-  #reportFrom = now();
+  #reportFrom = 0;
 
   constructor(
     readonly token: string,
@@ -41,21 +41,23 @@ export class Lease {
 
   /** Plans the next renewal after a response has confirmed the lease, which has `left` to run. */
   confirm(left: number, latest = LONGEST_PAUSE): void {
-    this.#reportFrom = now() + Math.min(left, this.length) / 3;
-    this.#renewAfter(Math.min(left / 3, latest));
+    const time = now();
+    this.#reportFrom = time + Math.min(left, this.length) / 3;
+    this.#plan(time, Math.min(left / 3, latest));
   }
 
   /** Plans another attempt. It returns true for the first failure after a third of the lease has passed. */
   noteFailure(): boolean {
-    this.#renewAfter(clamp((this.deadline - now()) / 6, 100, ERROR_PAUSE));
-    const worthReporting = now() >= this.#reportFrom;
+    const time = now();
+    this.#plan(time, clamp((this.deadline - time) / 6, 100, ERROR_PAUSE));
+    const worthReporting = time >= this.#reportFrom;
     if (worthReporting) this.#reportFrom = Infinity;
     return worthReporting;
   }
 
-  #renewAfter(pause: number): void {
-    this.due = now() + pause;
-    this.earliest = now() + pause / 2;
+  #plan(time: number, pause: number): void {
+    this.due = time + pause;
+    this.earliest = time + pause / 2;
   }
 }
 

@@ -1,6 +1,7 @@
 // The class of a failed request's error says what became of the change.
 
 import { inspect } from "node:util";
+import { LONGEST_DELAY } from "./time.js";
 
 export interface ErrorFields {
   status?: number;
@@ -68,6 +69,23 @@ export class PermanentError extends Error {
   override name = "PermanentError";
 }
 
+/**
+ * Throw this in a handler to postpone its message without using a retry, for example after a `Retry-After`. The worker
+ * receives nothing for as long.
+ */
+export class NotNowError extends Error {
+  override name = "NotNowError";
+  /** The delay, rounded up to whole seconds, from one second to one week. */
+  readonly delayMs: number;
+
+  /** `message` is stored as the reason. A delay that is not a positive number means one second. */
+  constructor(delayMs: number, message = "The handler asked for the message later.", options?: ErrorOptions) {
+    super(message, options);
+    const usable = typeof delayMs === "number" && delayMs > 0;
+    this.delayMs = usable ? Math.min(1000 * Math.ceil(delayMs / 1000), LONGEST_DELAY) : 1000;
+  }
+}
+
 export function classNamed(name: string): typeof SpoolraftError {
   return { RefusedError, UnavailableError, OutcomeUnknownError }[name] ?? SpoolraftError;
 }
@@ -113,7 +131,8 @@ function causeOf(error: unknown): unknown {
 
 function describeAlone(error: unknown): string {
   try {
-    if (error instanceof PermanentError && error.message) return String(error.message);
+    const statesReason = error instanceof PermanentError || error instanceof NotNowError;
+    if (statesReason && error.message) return String(error.message);
     if (error instanceof AggregateError && !error.message) return error.errors.map(describeAlone).join("; ");
     return typeof error === "string" || isError(error) ? String(error) : inspect(error, { breakLength: Infinity });
   } catch {

@@ -11,6 +11,7 @@ export type { ClientOptions } from "./config.js";
 export type { CancelReason, Delivery, Inspected } from "./delivery.js";
 export {
   BatchError,
+  NotNowError,
   OutcomeUnknownError,
   PermanentError,
   RefusedError,

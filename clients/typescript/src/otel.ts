@@ -11,7 +11,7 @@ import {
   SpanStatusCode,
   trace,
 } from "@opentelemetry/api";
-import { describe, isError, SpoolraftError } from "./errors.js";
+import { describe, isError, NotNowError, SpoolraftError } from "./errors.js";
 import type { Middleware } from "./middleware.js";
 
 interface Operation {
@@ -62,14 +62,19 @@ function inSpan({ name, destination, kind, parent, linked }: Operation, work: (s
     try {
       await work(span);
     } catch (error) {
-      span.setAttribute("error.type", errorType(error));
-      span.setStatus({ code: SpanStatusCode.ERROR, message: describe(error) });
-      span.recordException(isError(error) ? error : describe(error));
+      const postponed = name === "process" && error instanceof NotNowError;
+      if (!postponed) recordFailure(span, error);
       throw error;
     } finally {
       span.end();
     }
   });
+}
+
+function recordFailure(span: Span, error: unknown): void {
+  span.setAttribute("error.type", errorType(error));
+  span.setStatus({ code: SpanStatusCode.ERROR, message: describe(error) });
+  span.recordException(isError(error) ? error : describe(error));
 }
 
 function errorType(error: unknown): string {

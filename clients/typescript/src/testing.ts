@@ -5,7 +5,7 @@ import type { AnyPayloads, Name } from "./admin.js";
 import { checkOptions } from "./check.js";
 import { Client } from "./client.js";
 import { Delivery, type Received } from "./delivery.js";
-import { hasKind, requestError, SpoolraftError } from "./errors.js";
+import { hasKind, NotNowError, requestError, SpoolraftError } from "./errors.js";
 import { expectStatus, resource } from "./requests.js";
 import type { MessageState, Queue } from "./resources.js";
 import { serverUrl } from "./test-server.js";
@@ -77,7 +77,8 @@ class TestSpool<P extends object = AnyPayloads> {
 
   /**
    * Runs a handler on one message at a time until none is deliverable, and retries without a backoff. Delayed messages
-   * stay. If the last attempt at a message fails, it finally throws that message's first error.
+   * stay, like those that a NotNowError postpones. If the last attempt at a message fails, it finally throws that
+   * message's first error.
    */
   async drain<Q extends Name<P>>(
     queue: Q,
@@ -93,7 +94,8 @@ class TestSpool<P extends object = AnyPayloads> {
       const made = await this.#process(item, handler, options);
       attempts.push(...made);
       const error = made.at(-1)?.error;
-      if (error === undefined) errors.delete(id);
+      const failed = error !== undefined && !(error instanceof NotNowError);
+      if (!failed) errors.delete(id);
       else if (!errors.has(id)) errors.set(id, error);
       counts.set(id, (counts.get(id) ?? 0) + 1);
       if (counts.get(id) === MAX_DELIVERIES) {
@@ -146,15 +148,15 @@ class TestSpool<P extends object = AnyPayloads> {
     let settled = false;
     for (;;) {
       const delivery = new Delivery<T>(structuredClone(item));
-      const { op, reason, error } = await handle(handler, delivery);
+      const { op, reason, delayMs, error } = await handle(handler, delivery);
       // A second call cannot settle the lease again, which is no fault of the handler.
-      const failed = reason && !(settled && hasKind(error, "stale_token"));
-      attempts.push(failed ? { delivery, error: error ?? new Error(reason) } : { delivery });
+      const threw = reason && !(settled && hasKind(error, "stale_token"));
+      attempts.push(threw ? { delivery, error: error ?? new Error(reason) } : { delivery });
       settled ||= op === "none";
-      if (twice && !failed && attempts.length === 1) continue;
-      if (!settled && op !== "none") {
-        await this.client.settleBatch([{ delivery, op, reason, delayMs: op === "nack" ? 0 : undefined }]);
-      }
+      if (twice && !threw && attempts.length === 1) continue;
+      if (settled || op === "none") return attempts;
+      if (op === "postpone") await this.client.postpone(delivery, { reason, delayMs });
+      else await this.client.settleBatch([{ delivery, op, reason, delayMs: op === "nack" ? 0 : undefined }]);
       return attempts;
     }
   }

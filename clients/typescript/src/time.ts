@@ -19,6 +19,9 @@ export function stopwatch(): () => number {
 /** How often a wait checks whether its deadline has moved. */
 export const TICK = 50;
 
+/** The longest delay that a worker gives a message. */
+export const LONGEST_DELAY = 7 * 24 * 3600_000;
+
 export function sleep(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }

@@ -3,7 +3,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { setTimeout } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { Client, PermanentError, runWorkers, Worker } from "spoolraft";
+import { Client, NotNowError, PermanentError, runWorkers, Worker } from "spoolraft";
 
 const print = (line) => new Promise((resolve) => process.stdout.write(`${line}\n`, resolve));
 
@@ -22,6 +22,9 @@ async function handle(delivery) {
       break;
     case "invalid":
       throw new PermanentError("no such customer");
+    case "later":
+      if (!existsSync("go")) throw new NotNowError(3000, "the service is busy");
+      break;
     case "forward":
       await patient.send("next", "");
       break;

@@ -28,6 +28,8 @@ import {
   timeOrigin,
 } from "../time.js";
 import { Transport } from "../transport.js";
+import { logDirectly } from "./log.js";
+import { Overrun } from "./overrun.js";
 import { Prefetch } from "./prefetch.js";
 import {
   type Board,
@@ -60,8 +62,9 @@ interface Job {
   index: number;
   /** It was leased beyond the idle handlers. */
   prefetched: boolean;
-  offer: Board & { at: number; queueBackoff: boolean };
+  offer: Board & { at: number; queueBackoff: boolean; guarded: boolean };
   startedAt?: number;
+  overrun?: Overrun;
   cancelled?: CancelReason;
 }
 
@@ -89,6 +92,8 @@ export class Engine {
   #occupying = 0;
   #stoppedAt = Infinity;
   #abortedAt = Infinity;
+  /** The end of the latest pause for which a handler has asked. */
+  #pausedUntil = 0;
   /** The application's event loop is blocked, so further messages would only wait. */
   #stalled = false;
   #warnedOfStall = false;
@@ -115,7 +120,7 @@ export class Engine {
     const watch = setInterval(() => this.#watch(), TICK);
     void this.#renewer.run((error) => this.#warn("Leases could not be renewed", error));
     try {
-      while (!this.#stopping) await (this.#wantsMessages ? this.#receive() : this.#change());
+      while (!this.#stopping) await this.#step();
     } catch (error) {
       this.#stoppedAt = Math.min(this.#stoppedAt, now());
       this.#post({ type: "fatal", error: pack(error) });
@@ -127,6 +132,11 @@ export class Engine {
     this.#post({ type: "done" });
   }
 
+  #step(): Promise<void> {
+    if (this.#paused) return this.#sleep(this.#pausedUntil - now());
+    return this.#wantsMessages ? this.#receive() : this.#change();
+  }
+
   /** The size of the next receive. A handler is idle only if no message waits for one. */
   get #demand(): { count: number; ahead: number } {
     const idle = this.plan.concurrency - this.#occupying;
@@ -134,7 +144,16 @@ export class Engine {
   }
 
   get #wantsMessages(): boolean {
-    return !this.#stopping && !this.#stalled && this.#demand.count > 0;
+    return !this.#stopping && !this.#paused && !this.#stalled && this.#demand.count > 0;
+  }
+
+  get #paused(): boolean {
+    return now() < this.#pausedUntil;
+  }
+
+  /** How long the application's event loop has left a ping unanswered. */
+  get #blockedFor(): number {
+    return this.#pingedAt === undefined ? 0 : now() - this.#pingedAt;
   }
 
   get #stopping(): boolean {
@@ -158,7 +177,7 @@ export class Engine {
   }
 
   /** Sleeps, but not beyond the beginning of the shutdown. */
-  #pause(ms: number): Promise<void> {
+  #sleep(ms: number): Promise<void> {
     const end = now() + ms;
     return sleepUntil(() => Math.min(end, this.#stoppedAt));
   }
@@ -176,6 +195,12 @@ export class Engine {
       for (const job of message.jobs) void this.#conclude(job, { op: "ack" });
     } else if (message.type === "verdict") {
       void this.#conclude(message.job, message.verdict);
+    } else if (message.type === "unguard") {
+      void this.#unguard(message.job);
+    } else if (message.type === "pause") {
+      this.#pausedUntil = Math.max(this.#pausedUntil, now() + message.ms);
+      this.#inspectAll(now());
+      this.#changed();
     } else if (message.type === "pong") {
       this.#resume();
     } else {
@@ -211,14 +236,14 @@ export class Engine {
       if (result.kind === "receive_key_spent") return;
       const awaitsGateway = this.#hasReceived && rejections > 0 && rejections <= GATEWAY_ERRORS;
       if (rejections === 1) {
-        await this.#pause(ERROR_PAUSE); // A mistake in the configuration ends a new worker after the second one.
+        await this.#sleep(ERROR_PAUSE); // A mistake in the configuration ends a new worker after the second one.
       } else if (!isTemporary(result) && !awaitsGateway) {
         throw result;
       } else if (result.kind === "rate_limited") {
-        await this.#pause(Math.min(result.retryAfterMs || ERROR_PAUSE, POLL_WAIT)); // The limit may be lifted.
+        await this.#sleep(Math.min(result.retryAfterMs || ERROR_PAUSE, POLL_WAIT)); // The limit may be lifted.
       } else if (!this.#stopping) {
         this.#warn("Receiving failed and will be retried", result);
-        await this.#pause(ERROR_PAUSE);
+        await this.#sleep(ERROR_PAUSE);
       }
     }
     const error = await receive.abandon(SETTLE_GRACE + FAILOVER_AFTER);
@@ -250,12 +275,12 @@ export class Engine {
   }
 
   /** The first `count` messages are for handlers that are idle. */
-  #offer({ items, took, queueBackoff }: Grant, leases: Lease[], count: number): void {
+  #offer({ items, took, queueBackoff, guarded }: Grant, leases: Lease[], count: number): void {
     this.#batch.fit(items.length, took);
     this.#prefetch.noteResponse(items.length, count);
     this.#occupying += items.length;
     const board = newBoard(items.length);
-    const offer = { ...board, at: now(), queueBackoff };
+    const offer = { ...board, at: now(), queueBackoff, guarded };
     const firstJob = this.#nextJob;
     for (const [index, { id, retries }] of items.entries()) {
       const prefetched = index >= count;
@@ -263,17 +288,31 @@ export class Engine {
       this.#jobs.set(job.number, job);
       this.#inspect(job, offer.at);
     }
-    this.#post({ type: "offer", firstJob, items, board });
+    this.#post({ type: "offer", firstJob, items, board, guarded });
+  }
+
+  /** Lets a guarded job start once its attempt counts. If the cluster refuses that, the message goes back. */
+  async #unguard(number: number): Promise<void> {
+    const job = this.#jobs.get(number);
+    if (!job) return;
+    const error = await this.#renewer.unguard(job.lease);
+    if (!error) return this.#post({ type: "unguarded", job: number });
+    const endedOtherwise = job.lease.lost || !this.#jobs.has(number);
+    if (endedOtherwise) return;
+    this.#warn(`The last attempt at message ${job.id} could not begin, so it goes back to its queue`, error);
+    if (claim(job.offer.stages, job.index, Stage.withdrawn)) {
+      await this.#conclude(number, { op: "release", holdMs: ERROR_PAUSE });
+    }
   }
 
   #watch(): void {
     const time = now();
-    const blockedFor = time - (this.#pingedAt ?? time);
+    const blockedFor = this.#blockedFor;
     // Of several handlers, any one may be blocking the others, so none is charged for that time.
     if (blockedFor > BLOCKED_AFTER && running.size > 1) this.#excuse(time - this.#watchedAt, blockedFor);
     this.#watchedAt = time;
     this.#inspectAll(time);
-    if (this.#jobs.size > 0 && this.plan.timeoutMs < Infinity) this.#ping();
+    if (this.#jobs.size > 0) this.#ping();
   }
 
   /** A loop that stays blocked is treated like a crash: its leases expire, and the server keeps those messages apart. */
@@ -314,24 +353,33 @@ export class Engine {
     else this.#inspectOffered(job, time);
   }
 
-  #inspectOffered({ number, id, lease, offer, index, prefetched }: Job, time: number): void {
+  #inspectOffered(job: Job, time: number): void {
+    const { number, id, lease, offer, index, prefetched } = job;
     offer.leaseEnds[index] = timeOrigin + lease.deadline;
     const { lost } = lease;
-    const late = time >= offer.at + (prefetched ? START_AHEAD_WITHIN : START_WITHIN);
-    if (!(lost || late || this.#stopping) || !claim(offer.stages, index, Stage.withdrawn)) return;
+    const late = this.#isLate(job, time);
+    const unwanted = lost || late || this.#stopping || this.#paused;
+    if (!unwanted || !claim(offer.stages, index, Stage.withdrawn)) return;
     if (lost)
       this.#warn(
-        `The lease of message ${id} ended before its handler could start. Unless the process was frozen, use a longer lease.`,
+        `The lease of message ${id} ended before its handler could start. Unless the message was cancelled or the process was frozen, use a longer lease.`,
       );
     if (late && prefetched) this.#stall();
     else if (late) this.#reportStall();
     void this.#conclude(number, { op: lost ? "none" : "release" });
   }
 
+  /** A job may wait at the gate for as long as the event loop responds. */
+  #isLate({ offer, index, prefetched }: Job, time: number): boolean {
+    const waited = Atomics.load(offer.atGate, index) ? this.#blockedFor : time - offer.at;
+    return waited >= (prefetched ? START_AHEAD_WITHIN : START_WITHIN);
+  }
+
   #inspectStarted(job: Job): void {
     const time = now();
     job.startedAt ??= time;
     running.add(job);
+    this.#logOverrun(job);
     const timeoutAt = job.startedAt + this.plan.timeoutMs;
     const end = Math.min(timeoutAt, this.#drainDeadline);
     const why = time >= end ? (end === timeoutAt ? "timeout" : "shutdown") : job.lease.lost && "lost";
@@ -347,6 +395,14 @@ export class Engine {
       this.#reportStall();
       void this.#conclude(job.number, { op: "nack", reason });
     }
+  }
+
+  #logOverrun(job: Job): void {
+    job.overrun ??= new Overrun(job.id);
+    const text = job.overrun.warning(this.plan.leaseMs ?? job.lease.length);
+    if (!text) return;
+    if (this.#blockedFor > BLOCKED_AFTER) logDirectly(this.plan.queue, text);
+    else this.#post({ type: "overrun", text });
   }
 
   /** Receives nothing until the event loop responds, and then nothing ahead at first. */
@@ -374,8 +430,9 @@ export class Engine {
     } else {
       await this.#settleUnsuccessful(job, verdict);
       this.#freeSlot(job, timeOrigin + now());
-      if (hasStarted(job)) this.#post({ type: "settled", job: number });
     }
+    const isAwaited = verdict.op !== "ack" || job.offer.guarded;
+    if (isAwaited) this.#post({ type: "settled", job: number });
     this.#renewer.leases.delete(job.lease);
     this.#changed();
   }
@@ -388,7 +445,7 @@ export class Engine {
   }
 
   async #settleUnsuccessful(job: Job, verdict: Verdict): Promise<void> {
-    if (verdict.holdMs) await this.#pause(verdict.holdMs);
+    if (verdict.holdMs) await this.#sleep(verdict.holdMs);
     if (verdict.op !== "nack") return this.#settle(job, verdict);
     return now() >= this.#drainDeadline ? this.#settle(job, { op: "release" }) : this.#retry(job, verdict);
   }

@@ -40,14 +40,20 @@ export interface Verdict {
 export type ToEngine =
   | { type: "succeeded"; jobs: number[] }
   | { type: "verdict"; job: number; verdict: Verdict }
+  /** A guarded job has its turn at the gate, and starts once its attempt counts. */
+  | { type: "unguard"; job: number }
+  /** A handler has said "not now". */
+  | { type: "pause"; ms: number }
   | { type: "stop" | "abort" | "pong" };
 
 /** What both threads know about the jobs of one offer. Its times include `timeOrigin`. */
 export interface Board {
   stages: Int32Array;
+  /** It is 1 for a job that waits at the gate, which is no sign of a blocked event loop. */
+  atGate: Int32Array;
   /** When each lease ends. After a freeze, the Worker may run before the engine withdraws a job. */
   leaseEnds: Float64Array;
-  /** When each job took a slot, and when its handler succeeded. The stage says whether they are set. */
+  /** When each job had a slot and was past the gate, and when its handler succeeded. The stage says whether they are set. */
   takenAt: Float64Array;
   succeededAt: Float64Array;
 }
@@ -57,6 +63,7 @@ export function newBoard(jobs: number): Board {
   const memory = new SharedArrayBuffer(4 * column);
   return {
     stages: new Int32Array(memory, 0, jobs),
+    atGate: new Int32Array(memory, column / 2, jobs),
     leaseEnds: new Float64Array(memory, column, jobs),
     takenAt: new Float64Array(memory, 2 * column, jobs),
     succeededAt: new Float64Array(memory, 3 * column, jobs),
@@ -68,12 +75,16 @@ export interface Offer {
   firstJob: number;
   items: Received[];
   board: Board;
+  /** Its only job is a suspect on its last attempt. */
+  guarded: boolean;
 }
 
 export type FromEngine =
   | Offer
-  /** A job that started and did not succeed has been settled, which frees its slot. */
+  /** A job that was guarded or did not succeed has been settled, which frees its slot and its place at the gate. */
   | { type: "settled"; job: number }
+  | { type: "unguarded"; job: number }
+  | { type: "overrun"; text: string }
   | { type: "cancel"; job: number; why: CancelReason }
   | { type: "warning"; text: string; cause?: PackedError }
   | { type: "fatal"; error: PackedError }

@@ -7,9 +7,12 @@ import { type CancelReason, Delivery } from "../delivery.js";
 import { describe } from "../errors.js";
 import { wrapHandler } from "../middleware.js";
 import { LONGEST_LEASE } from "../requests.js";
-import { clamp, clearTimeout, now, setImmediate, setTimeout, timeOrigin } from "../time.js";
+import { clamp, clearTimeout, LONGEST_DELAY, now, setImmediate, setTimeout, timeOrigin } from "../time.js";
 import type { Transport } from "../transport.js";
+import { Admission } from "./admission.js";
+import { gate } from "./gate.js";
 import { type Handler, handle, type Result } from "./handler.js";
+import { log } from "./log.js";
 import {
   CANCEL_GRACE,
   claim,
@@ -23,7 +26,6 @@ import {
 import { Slots } from "./slots.js";
 import { runEngine } from "./thread.js";
 
-const LONGEST_DELAY = 7 * 24 * 3600_000;
 const FULL_PAUSE = 200; // A message whose successor found no room keeps its slot this long, which slows futile calls.
 const FULL_DELAY = 2000; // It then waits this long in its queue.
 
@@ -58,10 +60,16 @@ export class Worker<P extends object = AnyPayloads, Q extends Name<P> = Name<P>>
   readonly #options: WorkerOptions<P[Q]>;
   readonly #calls = new Map<number, Call<P[Q]>>();
   #slots: Slots | undefined;
+  readonly #admission = new Admission({
+    start: (offer, index) => void this.#start(offer, index),
+    skip: (job) => this.#slots?.free(job),
+    unguard: (job) => this.#post({ type: "unguard", job }),
+  });
   readonly #succeeded: number[] = [];
   #port: MessagePort | undefined;
   #running: Promise<void> | undefined;
   #stopping = false;
+  #pausedUntil = 0;
   #fatal: unknown;
   /** @internal It is called as soon as the worker cannot continue, while handlers may still be running. */
   onFatal: (() => void) | undefined;
@@ -143,11 +151,12 @@ export class Worker<P extends object = AnyPayloads, Q extends Name<P> = Name<P>>
   async #run(): Promise<void> {
     const { port1, port2 } = new MessageChannel();
     this.#port = port1;
-    this.#slots = new Slots(this.#plan.concurrency, (offer, index) => this.#start(offer, index));
+    this.#slots = new Slots(this.#plan.concurrency, (offer, index) => this.#admission.admit(offer, index));
     const { promise: done, resolve } = Promise.withResolvers<void>();
     port1.on("message", (message: FromEngine) => (message.type === "done" ? resolve() : this.#onMessage(message)));
     await runEngine(this.#plan, port2, done, (error) => this.#report(error)).catch((error) => this.#fail(error));
     for (const { delivery } of this.#calls.values()) void delivery.leaseState.lose();
+    this.#admission.close();
     port1.close();
     this.#port = undefined;
   }
@@ -162,7 +171,14 @@ export class Worker<P extends object = AnyPayloads, Q extends Name<P> = Name<P>>
         this.#slots?.add(message);
         break;
       case "settled":
+        this.#admission.noteSettled(message.job);
         this.#slots?.free(message.job);
+        break;
+      case "unguarded":
+        this.#admission.noteUnguarded(message.job);
+        break;
+      case "overrun":
+        log("warn", this.#plan.queue, message.text);
         break;
       case "cancel":
         this.#cancel(message.job, message.why);
@@ -180,9 +196,15 @@ export class Worker<P extends object = AnyPayloads, Q extends Name<P> = Name<P>>
 
   async #start({ firstJob, items, board }: Offer, index: number): Promise<void> {
     const job = firstJob + index;
-    const expired = timeOrigin + now() >= board.leaseEnds[index];
-    const started = !this.#stopping && !expired && claim(board.stages, index, Stage.started);
-    if (!started) return this.#slots?.free(job);
+    const time = now();
+    const expired = timeOrigin + time >= board.leaseEnds[index];
+    const wanted = !this.#stopping && !expired && time >= this.#pausedUntil;
+    const started = wanted && claim(board.stages, index, Stage.started);
+    if (!started) {
+      Atomics.store(board.atGate, index, 0); // The engine takes back what neither starts nor waits there.
+      return this.#slots?.free(job);
+    }
+    gate.enter();
     const delivery = new Delivery<P[Q]>(items[index]);
     this.#calls.set(job, { delivery });
     const result = await handle(this.#handler, delivery);
@@ -206,23 +228,25 @@ export class Worker<P extends object = AnyPayloads, Q extends Name<P> = Name<P>>
     call.timedOut = why === "timeout";
     call.abandon ??= setTimeout(() => {
       const error = new Error("The handler ignored its signal and is still running.");
-      this.#finish(job, { op: state.settled ? "none" : "nack", reason: error.message, error });
+      this.#finish(job, { op: state.settled ? "none" : "nack", reason: error.message, failed: true, error });
       state.onAbandon?.(new DOMException(error.message, "TimeoutError"));
     }, CANCEL_GRACE).unref();
     state.cancel(why);
   }
 
-  #finish(job: number, { op, reason, error }: Result): void {
+  #finish(job: number, { op, reason, delayMs, failed, error }: Result): void {
     const call = this.#calls.get(job);
     if (!call) return; // The handler was abandoned.
     this.#calls.delete(job);
     clearTimeout(call.abandon);
+    gate.leave();
     if (op === "ack") {
       if (this.#succeeded.push(job) === 1) {
         setImmediate(() => this.#post({ type: "succeeded", jobs: this.#succeeded.splice(0) }));
       }
       return;
     }
+    if (op === "postpone" && delayMs) this.#pause(delayMs, reason);
     if (op === "nack" && call.timedOut) {
       reason = `The handler timed out after ${this.#plan.timeoutMs} ms: ${reason}`;
       error = Object.assign(new Error(reason, { cause: error }), { name: "TimeoutError" });
@@ -234,10 +258,18 @@ export class Worker<P extends object = AnyPayloads, Q extends Name<P> = Name<P>>
         verdict: { op: "postpone", reason, delayMs: FULL_DELAY, holdMs: FULL_PAUSE },
       });
     } else {
-      const delayMs = op === "nack" ? this.#backoff(call.delivery, error) : undefined;
+      if (op === "nack") delayMs = this.#backoff(call.delivery, error);
       this.#post({ type: "verdict", job, verdict: { op, reason, delayMs } });
     }
-    if (reason) this.#report(error, call.delivery); // This comes last, so that a slow log cannot hold the message.
+    if (failed) this.#report(error, call.delivery); // This comes last, so that a slow log cannot hold the message.
+  }
+
+  /** Starts no job for this long, and has the engine receive none. */
+  #pause(ms: number, reason: string | undefined): void {
+    const begins = now() >= this.#pausedUntil;
+    this.#pausedUntil = Math.max(this.#pausedUntil, now() + ms);
+    this.#post({ type: "pause", ms });
+    if (begins) log("info", this.#plan.queue, `The worker pauses for ${ms / 1000} s: ${reason}`);
   }
 
   #backoff(delivery: Delivery<P[Q]>, error: unknown): number | undefined {

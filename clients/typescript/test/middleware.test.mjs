@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { AsyncLocalStorage } from "node:async_hooks";
 import { test } from "node:test";
-import { Worker } from "spoolraft";
+import { trace } from "@opentelemetry/api";
+import { NotNowError, Worker } from "spoolraft";
 import { tracing } from "spoolraft/otel";
 import { proxy, until, withQueue } from "./rig.mjs";
 
@@ -68,6 +69,20 @@ test("middleware sees that a handler was abandoned", async (t) => {
   await client.send("q", "x");
   await worker.run();
   assert.deepEqual(errors, ["TimeoutError"]);
+});
+
+test("a span does not fail when its handler says not now", async (t) => {
+  const span = { setAttributes() {}, setAttribute() {}, setStatus: t.mock.fn(), recordException() {}, end() {} };
+  const tracer = { startActiveSpan: (_name, _options, _parent, work) => work(span) };
+  trace.setGlobalTracerProvider({ getTracer: () => tracer });
+  t.after(() => trace.disable());
+  const failuresAfter = async (error) => {
+    const handled = tracing().handle("q", { id: "1-1", retries: 0 }, () => Promise.reject(error));
+    await assert.rejects(handled, error);
+    return span.setStatus.mock.callCount();
+  };
+  assert.equal(await failuresAfter(new NotNowError(1000)), 0);
+  assert.equal(await failuresAfter(new Error("broken")), 1);
 });
 
 test("a busy worker says whether it is alive and ready", async (t) => {

@@ -7,12 +7,17 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import { buffer } from "node:stream/consumers";
 import { setTimeout } from "node:timers/promises";
-import { Client } from "spoolraft";
+import { Client, Worker } from "spoolraft";
 import { testSpool } from "spoolraft/testing";
+
+/** The workers of each test. */
+const workers = new WeakMap();
 
 /** Returns a spool with the queue "q". */
 export async function withQueue(t, settings) {
   const spool = await testSpool(t);
+  // They stop together, and before the test's proxies, so that no poll keeps them waiting.
+  t.after(() => Promise.all((workers.get(t) ?? []).map((worker) => worker.stop())));
   await spool.client.createQueue("q", { dedupWindowSeconds: 3600, ...settings });
   return Object.assign(spool, {
     stats: async () => (await spool.client.getQueue("q")).stats,
@@ -65,6 +70,21 @@ export function proxy(t, spool, lose) {
     if (await lose(count, request)) response.destroy();
     else response.writeHead(status, headers).end(body);
   });
+}
+
+/** Runs a worker until the end of a test that has called `withQueue`. Its `errors` are those that it has reported. */
+export function startWorker(t, client, queue, handler, options) {
+  const errors = [];
+  const onError = (error) => errors.push(error);
+  const worker = new Worker(client, queue, handler, { onError, drainTimeoutMs: 0, ...options });
+  void worker.run().catch(onError);
+  workers.getOrInsert(t, []).push(worker);
+  return Object.assign(worker, { errors });
+}
+
+/** Returns the last part of a request's path, such as "renew". */
+export function routeOf({ url }) {
+  return url.split("?")[0].split("/").at(-1);
 }
 
 /**

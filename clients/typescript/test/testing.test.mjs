@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { NotNowError } from "spoolraft";
 import { withQueue } from "./rig.mjs";
 
 test("sent shows one spool's messages and changes nothing", async (t) => {
@@ -50,6 +51,19 @@ test("twice repeats each message, also for a handler that settles it", async (t)
     [1, 2, 3],
   );
   assert.equal((await spool.stats()).ackedTotal, 2);
+});
+
+test("drain postpones a message whose handler says not now, and goes on", async (t) => {
+  const spool = await withQueue(t, { maxRetries: 0 });
+  await spool.client.sendBatch("q", [{ payload: "later" }, { payload: "now" }]);
+  const error = new NotNowError(3600_000, "the service is busy");
+  const attempts = await spool.drain("q", ({ text }) => text === "later" && Promise.reject(error), { twice: true });
+  assert.deepEqual(
+    attempts.map((attempt) => attempt.error),
+    [error, undefined, undefined],
+  );
+  const [{ state, retries, reason }] = await spool.sent("q");
+  assert.deepEqual([state, retries, reason], ["delayed", 0, "the service is busy"]);
 });
 
 test("drain rejects a queue that would never be empty", async (t) => {

@@ -1,5 +1,5 @@
 import { Batch, type Callers, type Item } from "./batch.js";
-import type { SendCall } from "./calls.js";
+import { FORGOTTEN, type SendCall } from "./calls.js";
 import { OutcomeUnknownError, RefusedError, SpoolraftError, UnavailableError } from "./errors.js";
 import { type Encoded, type Sent, sentAs } from "./message.js";
 import type { Destination, Requests } from "./requests.js";
@@ -114,5 +114,6 @@ function abortError(inDoubt: boolean, cause: unknown): SpoolraftError {
 
 /** Reports whether another message or the form of a batch may have caused a refusal. */
 function mayBeAnothersFault({ error, retryable }: Failure): boolean {
-  return error instanceof RefusedError && !retryable && (!error.kind || error.kind === "predecessor_failed");
+  const concernsOthers = !error.kind || error.kind === "predecessor_failed" || error.kind === FORGOTTEN;
+  return error instanceof RefusedError && !retryable && concernsOthers;
 }

@@ -6,12 +6,12 @@ when it is woken, and all of them once per TICK. That thread makes no request an
 
 import asyncio
 import functools
+import queue
 import random
 import time
 from collections.abc import Callable, Generator, Iterator, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass, replace
-from queue import Empty, SimpleQueue
 
 from ._client import Client
 from ._errors import Cancelled, Error, Permanent
@@ -70,7 +70,7 @@ class Jobs:
         self._renewer = Renewer(client._transport, client._requests, options.lease)
         self._settler = Settler(client, shutdown.drain_deadline)
         self._log = Pool("log", limit=1)
-        self._woken: SimpleQueue[tuple[Delivery, Steps | None]] = SimpleQueue()
+        self._woken: queue.SimpleQueue[tuple[Delivery, Steps | None]] = queue.SimpleQueue()
         self._steps: dict[Delivery, Steps] = {}
         self._newest: set[Delivery] = set()  # those of the latest receive whose handlers have not returned
 
@@ -134,7 +134,7 @@ class Jobs:
                 patience = LINGER if self._lingers() else TICK
                 try:
                     self._resume(*self._woken.get(timeout=patience))
-                except Empty:
+                except queue.Empty:
                     self._newest = set()  # these handlers are too slow to wait for
                 for _ in range(self._woken.qsize()):
                     self._resume(*self._woken.get())

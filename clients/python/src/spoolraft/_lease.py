@@ -2,11 +2,11 @@
 
 import contextlib
 import math
+import queue
 import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
-from queue import SimpleQueue
 
 from ._batch import Batch, Item, Outcomes
 from ._errors import Error, OutcomeUnknown
@@ -121,7 +121,7 @@ class Renewer:
             return self._requests.renew_batch([deliveries[item.index] for item in part], self._length)
 
         items = [Item(i) for i in range(len(deliveries))]
-        batch_ended: SimpleQueue[float] = SimpleQueue()
+        batch_ended: queue.SimpleQueue[float] = queue.SimpleQueue()
 
         @untraced()
         def renew_batch() -> None:

@@ -14,15 +14,14 @@ from typing import TypeGuard
 from . import _django
 from ._errors import Cancelled
 from ._log import describe, warn
+from ._process import per_process
 from ._threads import Pool, Task, start_thread
 
 Around = Callable[[], contextlib.ExitStack]  # enters the middleware of a call
 
 NO_GENERATORS = "a handler must not be a generator, because its work would never be done"
 
-# Both are keyed by process id, because a forked child has none of its parent's threads.
-_loops: dict[int, asyncio.AbstractEventLoop] = {}
-_loop_locks: dict[int, threading.Lock] = {}
+_loop_lock = per_process(lambda: threading.Lock())
 
 
 def is_async(function: Callable[..., object]) -> bool:
@@ -36,7 +35,12 @@ def _is_awaitable(result: object) -> TypeGuard[Awaitable[object]]:
 
 def shared_loop() -> asyncio.AbstractEventLoop:
     """Returns an event loop that lasts as long as the process, so that all workers can share asynchronous clients."""
+    with _loop_lock():
+        return _running_loop()
 
+
+@per_process
+def _running_loop() -> asyncio.AbstractEventLoop:
     def run() -> None:
         asyncio.set_event_loop(loop)
         while not loop.is_closed():
@@ -45,13 +49,9 @@ def shared_loop() -> asyncio.AbstractEventLoop:
             except BaseException as e:  # asyncio passes on the SystemExit or KeyboardInterrupt of any task
                 warn("a task interrupted the event loop, which continues", error=e)
 
-    pid = os.getpid()
-    with _loop_locks.setdefault(pid, threading.Lock()):
-        if pid not in _loops:
-            loop = asyncio.new_event_loop()
-            start_thread("loop", run)
-            _loops[pid] = loop
-        return _loops[pid]
+    loop = asyncio.new_event_loop()
+    start_thread("loop", run)
+    return loop
 
 
 class Call(Task):

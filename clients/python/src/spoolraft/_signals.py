@@ -23,7 +23,7 @@ _STOP_SIGNALS = [signal.Signals[name] for name in ("SIGINT", "SIGTERM", "SIGHUP"
 # The workers that run in any thread. A child that is forked meanwhile does not inherit the handlers of a web server.
 running: set[Stoppable] = set()
 _replaced: dict[int, Any] = {}  # the previous handlers of the signals that a worker now handles
-_forking = threading.local()
+_forking = threading.local()  # gevent's patches do not matter, because no greenlet runs between the hooks of a fork
 
 
 @contextlib.contextmanager

@@ -1,11 +1,11 @@
 """Daemon threads, which cannot keep the process alive if a handler or a request is abandoned."""
 
 import math
+import queue
 import threading
 import time
 from collections import deque
 from collections.abc import Callable
-from queue import Empty, SimpleQueue
 
 
 def start_thread(name: str, target: Callable[[], None]) -> threading.Thread:
@@ -48,7 +48,7 @@ class Pool:
         self._spare = limit
         self._on_exit = on_exit
         self._lock = threading.Lock()
-        self._idle: list[tuple[threading.Thread, SimpleQueue[Task | None]]] = []
+        self._idle: list[tuple[threading.Thread, queue.SimpleQueue[Task | None]]] = []
         self._waiting: deque[Task] = deque()
         self._closed = False
 
@@ -60,7 +60,7 @@ class Pool:
             if not self._spare:
                 return self._waiting.append(task)
             self._spare -= 1
-        inbox: SimpleQueue[Task | None] = SimpleQueue()
+        inbox: queue.SimpleQueue[Task | None] = queue.SimpleQueue()
         inbox.put(task)
         try:
             start_thread(self._name, lambda: self._serve(inbox))
@@ -77,7 +77,7 @@ class Pool:
             task.run()
             task.finish()
 
-    def _serve(self, inbox: SimpleQueue[Task | None]) -> None:
+    def _serve(self, inbox: queue.SimpleQueue[Task | None]) -> None:
         thread = threading.current_thread()
         while task := self._next_task(thread, inbox):
             task.run()
@@ -92,10 +92,10 @@ class Pool:
             del task  # an idle thread must not keep a payload in memory
         self._on_exit()
 
-    def _next_task(self, thread: threading.Thread, inbox: SimpleQueue[Task | None]) -> Task | None:
+    def _next_task(self, thread: threading.Thread, inbox: queue.SimpleQueue[Task | None]) -> Task | None:
         try:
             return inbox.get(timeout=self._idle_for)
-        except Empty:
+        except queue.Empty:
             with self._lock:
                 if (thread, inbox) in self._idle:
                     self._idle.remove((thread, inbox))

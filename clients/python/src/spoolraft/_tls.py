@@ -8,20 +8,23 @@ import traceback
 
 import urllib3
 
-_locks: dict[int, threading.Lock] = {}  # by process, because a fork may copy a lock that is held
+from ._process import per_process
+
+_lock = per_process(lambda: threading.Lock())
 
 
 def shared_context() -> ssl.SSLContext:
     """Returns a context that trusts the system's CAs. Reading them is slow, so it is repeated only after a change."""
     paths = ssl.get_default_verify_paths()
-    with _locks.setdefault(os.getpid(), threading.Lock()):
-        return _context_for(_version(paths.cafile), _version(paths.capath))
+    with _lock():
+        return _context_for(ssl.SSLContext, _version(paths.cafile), _version(paths.capath))
 
 
 @functools.lru_cache(maxsize=1)
 def _context_for(*_versions: object) -> ssl.SSLContext:
-    context = urllib3.util.create_urllib3_context()
-    context.load_default_certs()
+    """urllib3 would use the class that it has imported, which stops working once gevent has replaced it."""
+    context = ssl.create_default_context()
+    context.hostname_checks_common_name = False
     return context
 
 

@@ -4,7 +4,6 @@ import contextlib
 import copy
 import json
 import math
-import os
 import random
 import ssl
 import threading
@@ -24,6 +23,7 @@ from ._leader import LEADER_HEADER, SHORTCUT_TIMEOUT, Shortcut
 from ._link import LARGE_BODY, MAX_BUFFERED, SLOWEST_LINK, BatchLimit, Upload, download
 from ._log import warn
 from ._messages import without_none
+from ._process import process_key
 from ._sharer import Sharer
 from ._tls import in_handshake, shared_context
 from ._untraced import UNSAMPLED, is_untraced
@@ -290,7 +290,7 @@ class Transport:
         self._reconnected_at = -math.inf
         self._inherited: list[object] = []
         self._warnings: set[str] = set()  # those that have been logged
-        self._pid = os.getpid()
+        self._process = process_key()
         self._lock = threading.Lock()
         self._node = 0 if in_order else random.randrange(len(nodes))
         self._shortcut = Shortcut(self.nodes if prefer_leader else [], self._leads)
@@ -309,15 +309,17 @@ class Transport:
 
     def _check_fork(self) -> None:
         """Replaces the parent's connections, which would mix up responses, and the locks that its threads held."""
-        if self._pid == os.getpid():
+        if self._process == process_key():
             return
         self._lock = threading.Lock()
         self._shortcut.after_fork()
         self._sessions = Sessions()  # the parent's calls would end those of the child
         self._sharer = Sharer("send", MAX_CARRIERS)
+        if self._trust_check < math.inf:
+            self._trust_check = -math.inf  # gevent needs a context of its own class
         self._inherited.append(self.pool.pools)  # even its garbage collection would take such a lock
         self.pool.pools = type(self.pool.pools)(self._pool_count)
-        self._pid = os.getpid()
+        self._process = process_key()
 
     def _leave_connections(self) -> None:
         """After a timeout, the idle connections may be dead too, and each would cost another one."""

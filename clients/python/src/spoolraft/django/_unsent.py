@@ -6,12 +6,12 @@ A web server kills a process that waits too long, so a thread logs the tasks whi
 import atexit
 import contextlib
 import logging
-import os
 import threading
 import time
 from collections.abc import Callable
 
 from .._log import describe, warn
+from .._process import per_process
 from .._threads import start_thread
 from ._commit import after_commit, first_after_commit
 from ._record import Record
@@ -38,9 +38,6 @@ class _Watch:
     """Reports the commits whose sends have stalled. Its thread ends when there is nothing to watch."""
 
     def __init__(self) -> None:
-        self.reset()
-
-    def reset(self) -> None:
         self._lock = threading.Lock()
         self._commits: set[_Commit] = set()
         self._thread: threading.Thread | None = None
@@ -67,17 +64,16 @@ class _Watch:
             commit.report("it has not been sent, and is lost unless a later line says otherwise")
 
 
-_watch = _Watch()
-_this_thread = threading.local()
-atexit.register(_watch.report, 0)
-if hasattr(os, "register_at_fork"):  # Windows cannot fork
-    os.register_at_fork(after_in_child=_watch.reset)
+_watch = per_process(_Watch)
+_this_thread = per_process(lambda: threading.local())
+atexit.register(lambda: _watch().report(0))
 
 
 def _next_commit() -> _Commit:
-    commit: _Commit | None = getattr(_this_thread, "commit", None)
+    commit: _Commit | None = getattr(_this_thread(), "commit", None)
     if commit is None or commit.progress_at is not None:
-        commit = _this_thread.commit = _Commit()
+        commit = _Commit()
+        _this_thread().commit = commit
     return commit
 
 
@@ -87,7 +83,7 @@ def send_after_commit(record: Record, send: Callable[[], None], announce: Callab
 
     def committed() -> None:
         commit.unsent[record.id], commit.progress_at = text, time.monotonic()
-        _watch.add(commit)
+        _watch().add(commit)
 
     def send_or_report() -> None:
         try:

@@ -75,6 +75,28 @@ def test_a_committed_task_survives_a_crash_by_default(spool: Spool, tmp_path: Pa
     assert project.manage("spoolraft_work", "--batch").count("billed") == 1
 
 
+CONCURRENT_REQUESTS = """
+from concurrent.futures import ThreadPoolExecutor
+
+def view(_):
+    import shop
+    from django.db import connection, transaction
+    with transaction.atomic():
+        connection.introspection.table_names()
+        shop.bill.enqueue()
+
+list(ThreadPoolExecutor(4).map(view, range(40)))
+"""
+
+
+def test_concurrent_requests_enqueue_with_the_default_settings_of_sqlite(spool: Spool, tmp_path: Path) -> None:
+    project = Project(tmp_path, spool)
+    project.manage("migrate")
+    project.manage("shell", "-c", CONCURRENT_REQUESTS)
+    project.manage("spoolraft_outbox", "--send")
+    assert spool.stats("default")["total"] == 40
+
+
 def test_a_project_without_a_database_sends_at_once(spool: Spool, tmp_path: Path) -> None:
     project = Project(tmp_path, spool, has_database=False)
     assert "no issues" in project.manage("check")

@@ -9,6 +9,7 @@ from django.conf import settings
 from django.core import checks
 
 from ._outbox.places import missing_tables
+from ._outbox.sqlite import begin_transactions_as_writers
 
 
 class SpoolraftConfig(AppConfig):
@@ -28,6 +29,17 @@ class SpoolraftConfig(AppConfig):
     def ready(self) -> None:
         if self.models_module:
             checks.register(_check_tables)
+            if _uses_outbox():
+                begin_transactions_as_writers()
+
+
+def _uses_outbox() -> bool:
+    """Reads only the settings, because creating the backends at startup would report their mistakes too early."""
+    backends = getattr(settings, "TASKS", {}).values()
+    others = ("django.tasks.", "django_tasks.")
+    return any(
+        not b.get("BACKEND", "").startswith(others) and b.get("OPTIONS", {}).get("OUTBOX", True) for b in backends
+    )
 
 
 def _check_tables(databases: Collection[str] | None = None, **kwargs: Any) -> list[Any]:

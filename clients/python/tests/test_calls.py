@@ -3,11 +3,12 @@
 import os
 import subprocess
 import sys
+import time
 from collections.abc import Callable
 from pathlib import Path
 
 import pytest
-from conftest import ROOT, Meddler, Scripted, Spool, until
+from conftest import ROOT, Meddler, Observed, Scripted, Spool, until
 
 import spoolraft
 from spoolraft import Message
@@ -67,6 +68,31 @@ def test_an_unnamed_attempt_is_not_repeated_and_a_denial_is_brief(spool: Spool) 
     assert pool.calls == [""]
     until(lambda: client.send("q", "b") and pool.calls[-1])
     assert len(pool.calls) < 50
+
+
+@pytest.mark.parametrize(("age", "renewals"), [(0.9, 0), (1.1, 1), (-1.1, 1)])
+def test_an_old_ticket_is_renewed(spool: Spool, monkeypatch: pytest.MonkeyPatch, age: float, renewals: int) -> None:
+    routes: list[str] = []
+    client = spool.connect(pool=Observed(routes.append), prefer_leader=False)
+    now = time.time()
+    monkeypatch.setattr(time, "time", lambda: now)
+    client.send("q", "before")
+    routes.clear()
+    now += age
+    client.send("q", "after")
+    assert routes == ["features"] * renewals + ["send"]
+
+
+def test_an_old_ticket_serves_if_there_is_no_new_one(spool: Spool, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("spoolraft._calls.TICKET_FRESH_FOR", -1)
+    monkeypatch.setattr("spoolraft._calls.TICKET_PAUSE", 600)
+    pool = Meddler("", "lose")
+    client = spool.connect(pool=pool)
+    client.send("q", "first")
+    pool.denials = 2
+    client.send("q", "second")
+    client.send("q", "third")
+    assert (spool.stats()["total"], pool.denials) == (3, 1)
 
 
 def test_a_server_without_features_gets_the_send(scripted: Callable[..., Scripted]) -> None:

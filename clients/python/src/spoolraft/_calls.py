@@ -13,6 +13,7 @@ from ._errors import Error, OutcomeUnknown
 
 TICKET_HEADER = "Spoolraft-Ticket"
 FORGOTTEN = "call_forgotten"
+TICKET_FRESH_FOR = 1.0  # the cluster refuses an older ticket if other clients have made many calls since
 TICKET_PAUSE = 0.25  # keeps a client from asking before every send if a proxy blocks the request for a ticket
 
 
@@ -29,18 +30,27 @@ class Sessions:
 
     def __init__(self) -> None:
         self.ticket = ""
+        self._received_at = -math.inf  # on the wall clock, which alone runs while the machine is suspended
         self._not_before = -math.inf
         self._free: list[Session] = []
 
     @property
     def wants_ticket(self) -> bool:
-        return not self.ticket and time.monotonic() >= self._not_before
+        is_fresh = bool(self.ticket) and abs(time.time() - self._received_at) <= TICKET_FRESH_FOR
+        return not is_fresh and time.monotonic() >= self._not_before
 
-    def set_ticket(self, ticket: str) -> None:
-        """Records the ticket that a node has issued, or "" if it has none."""
-        self.ticket = ticket
-        if not ticket:
+    def note_ticket(self, ticket: str) -> None:
+        """Records the ticket that a node has issued. If it has issued none, the previous one stays in use."""
+        if ticket:
+            self.ticket = ticket
+            self._received_at = time.time()
+        else:
             self._not_before = time.monotonic() + TICKET_PAUSE
+
+    def replace_ticket(self, ticket: str) -> None:
+        """Drops a ticket that the cluster has refused, even if it has issued no other."""
+        self.ticket = ticket
+        self.note_ticket(ticket)
 
     def begin(self, *, keyed: bool) -> SendCall:
         try:

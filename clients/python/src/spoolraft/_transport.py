@@ -404,12 +404,12 @@ class Transport:
         """Returns a ticket, or "" if it gets none. It raises Failure if the node is unavailable."""
         if self._sessions.wants_ticket:
             try:
-                self._sessions.set_ticket(self._attempt(TICKET_REQUEST, pace))
+                self._sessions.note_ticket(self._attempt(TICKET_REQUEST, pace))
             except Failure as failure:
                 status = failure.error.status
                 if status in (0, 408, 429) or (status >= 500 and status != HTTPStatus.NOT_IMPLEMENTED):
                     raise
-                self._sessions.set_ticket("")  # the send goes ahead, because a proxy may forward only some paths
+                self._sessions.note_ticket("")  # the send goes ahead, because a proxy may forward only some paths
         return self._sessions.ticket
 
     def _attempt[T](self, request: Request[T], pace: Pace) -> T:
@@ -439,12 +439,12 @@ class Transport:
             if failure.try_elsewhere:
                 fail_over()
             if failure.error.kind == FORGOTTEN:
-                self._sessions.set_ticket(response.headers.get(TICKET_HEADER, ""))
+                self._sessions.replace_ticket(response.headers.get(TICKET_HEADER, ""))
             failure.receipt = "repeatable" in request.query
             raise
         self.met = True
         if ticket := response.headers.get(TICKET_HEADER):
-            self._sessions.set_ticket(ticket)
+            self._sessions.note_ticket(ticket)
         if any(item.try_elsewhere for item in _failed_items(result)):
             fail_over()  # a node without a leader responds to a batch with 200 and fails each item
         if request.suits_shortcut:

@@ -158,6 +158,8 @@ class Meddler(urllib3.PoolManager):
             del headers[CALL]
         elif step == "413":
             return urllib3.HTTPResponse(b"", status=413, preload_content=False)
+        elif step == "400":
+            return urllib3.HTTPResponse(b'{"message": "No."}', status=400, preload_content=False)
         response = super().urlopen(method, url, redirect, **options)
         if step == "lose":
             response.drain_conn()

@@ -12,11 +12,12 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any, Concatenate
 
 from ._client import Client, _end
-from ._errors import Error, Unavailable
+from ._errors import Error, OutcomeUnknown, Unavailable
 from ._instrumented import is_instrumented
 from ._log import warn
 from ._messages import Delivery, Message, Payload, Sent, Settlement
-from ._shared_send import SharedSend, fits_shared_request
+from ._shared_send import NOT_SENT, SharedSend, fits_shared_request
+from ._steps import run
 from ._threads import start_thread
 from ._transport import caller_gone
 
@@ -107,7 +108,9 @@ class AsyncClient:
             return await self._send_in_thread(to, message, timeout=timeout)
         end = _end(timeout)
         send = SharedSend(client._transport, client._requests, to, message, end)
-        return await send.attempt_async() or await self._run(send.retry, end, send.error)
+        await send.wait()
+        late = OutcomeUnknown if send.history.unknown else Unavailable
+        return send.outcome() or await self._run(lambda: run(send.alone()), end, late(NOT_SENT))
 
     send = _declared_as(Client.send, _send)
     _send_in_thread = _in_thread(Client._send)

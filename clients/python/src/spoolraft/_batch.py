@@ -2,13 +2,14 @@
 
 import math
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Generator, Sequence
 from dataclasses import dataclass, field
 
 from ._calls import SendCall
 from ._errors import Error, Refused, Unavailable
 from ._messages import Json
 from ._sharer import MAX_ITEMS
+from ._steps import Pause, Steps
 from ._transport import Failure, History, Pace, Request, Response, Transport, error_of, may_retry
 
 ITEM_WEIGHT = 128  # stands for the bytes that an item takes beside its payload and attributes
@@ -20,17 +21,21 @@ Outcomes = list[Json | Failure]
 type GroupKey = tuple[str | None, str]  # the tenant, and the name of one of its groups
 
 
-@dataclass
+@dataclass(eq=False)
 class Item:
     """What a batch needs to know about an item, and what became of it."""
 
     index: int
     size: int = 0
     idempotent: bool = True
-    group: GroupKey | None = None
+    ordered_group: GroupKey | None = None
     result: Json | Error = field(default_factory=dict)
     history: History = field(default_factory=History)
     attempted: bool = False  # `result` comes from a request
+
+    def join_attempt(self) -> bool:
+        """Is called before each attempt, and reports whether anyone still wants the item."""
+        return True
 
 
 def read_outcomes(response: Response, count: int, *, repeatable: bool = False) -> Outcomes:
@@ -45,11 +50,6 @@ def read_outcomes(response: Response, count: int, *, repeatable: bool = False) -
     if len(outcomes) != count:
         raise ValueError("the response has the wrong number of items")
     return outcomes
-
-
-def note_too_large(transport: Transport, weight: int) -> None:
-    """Learns from a proxy's refusal of a batch."""
-    transport.proxy_limit = min(transport.proxy_limit, weight / 2)
 
 
 class Batch:
@@ -72,13 +72,13 @@ class Batch:
         self._request = request
         self._failed_groups: set[GroupKey | None] = set()
 
-    def run(self, items: Sequence[Item]) -> None:
+    def steps(self, items: Sequence[Item]) -> Steps[None]:
         start, outage = 0, None
         while start < len(items) and outage is None:
             part = self._fitting(items[start : start + MAX_ITEMS], self._transport.batch_bytes.size)
             start += len(part)
             with self._transport.send_call(stores=self._stores, keyed=all(item.idempotent for item in part)) as send:
-                outage = self._run_part(part, send)
+                outage = yield from self.one_call(part, send)
         for item in items[start:]:
             item.result = Unavailable(f"{NOT_SENT}: {outage}")
 
@@ -93,21 +93,30 @@ class Batch:
 
     def _without_failed_groups(self, items: Sequence[Item]) -> list[Item]:
         for item in items:
-            if item.group in self._failed_groups and not item.attempted:
+            if item.ordered_group in self._failed_groups and not item.attempted:
                 message = "Not sent, because an earlier message of its group failed. Send that message first."
                 item.result = Refused(message, 409, "predecessor_failed")
-        return [item for item in items if item.group not in self._failed_groups]
+        return [item for item in items if item.ordered_group not in self._failed_groups]
 
-    def _run_part(self, part: Sequence[Item], send: SendCall | None) -> Error | None:
-        """Returns an error if it gave up on a cluster that accepts no requests."""
+    def one_call(
+        self,
+        part: Sequence[Item],
+        send: SendCall | None,
+        on_progress: Callable[[Sequence[Item]], None] = lambda _: None,
+    ) -> Generator[Pause, None, Error | None]:
+        """Runs items under one name. After each attempt, `on_progress` gets those that are not finished, if any.
+
+        It returns an error if it gave up on a cluster that accepts no requests.
+        """
         transport, pending, pace = self._transport, self._without_failed_groups(part), self._new_pace()
-        while pending:
+        while pending := [item for item in pending if item.join_attempt()]:
             # A request that has failed may have been too large for the link.
             sent = self._fitting(pending, math.inf if pace.attempts == 1 else transport.batch_bytes.size)
             positions = [item.index - part[0].index for item in sent]
             outcomes, whole = self._attempt(sent, pace, send, positions)
             if whole and whole.too_large_for_proxy and len(sent) > 1:
-                note_too_large(transport, sum(item.size + ITEM_WEIGHT for item in sent))
+                weight = sum(item.size + ITEM_WEIGHT for item in sent)
+                transport.proxy_limit = min(transport.proxy_limit, weight / 2)
                 continue
             if whole and whole.too_large_for_proxy and (single := self._single(sent[0])):
                 try:
@@ -118,15 +127,17 @@ class Batch:
             rest = self._without_failed_groups(pending[len(sent) :])
             late = pace.over and any(item.history.unknown for item in rest)  # it could miss the deduplication window
             pending = repeat + rest
-            if late or (last is not None and not pace.next(last)):
+            if pending:
+                on_progress(pending)
+            if late or (last is not None and not (yield from pace.next(last))):
                 self._give_up(pending)
                 return whole.error if whole else None
         return None
 
     def _give_up(self, items: Sequence[Item]) -> None:
         for item in items:
-            if item.group:
-                self._failed_groups.add(item.group)
+            if item.ordered_group:
+                self._failed_groups.add(item.ordered_group)
             if not item.attempted:
                 item.result = Unavailable(f"{NOT_SENT}.")
 
@@ -156,13 +167,13 @@ class Batch:
                 item.result = outcome
                 continue
             item.result = item.history.record(outcome, pace)
-            if item.group in self._failed_groups:
+            if item.ordered_group in self._failed_groups:
                 continue
             if may_retry(outcome, idempotent=item.idempotent, send=send):
                 repeat.append(item)
                 last = outcome
             elif outcome.error.kind == "predecessor_failed" and last:  # its predecessor is being retried
                 repeat.append(item)
-            elif item.group:
-                self._failed_groups.add(item.group)
+            elif item.ordered_group:
+                self._failed_groups.add(item.ordered_group)
         return repeat, last

@@ -92,10 +92,15 @@ class SendCall:
             session = f"session={self.session.name}; number={self.session.number}"
             self.name = f"ticket={ticket}; id={secrets.token_hex(16)}; {session}"
 
-    def take_over(self, shared: SendCall, error: Error) -> None:
-        """Continues a shared call for one of its messages, which has failed."""
-        self.name = shared.name
-        self.note(error)
+    def lend_name(self) -> str:
+        """Lets one of the messages go on alone. No later call may use the session, whose record that message needs."""
+        self.session = Session()
+        return self.name
+
+    def continue_under(self, name: str, *, in_doubt: bool) -> None:
+        """Takes the name that another call has lent."""
+        self.name = name
+        self.in_doubt = in_doubt
 
     def header(self, positions: Sequence[int]) -> str:
         """Names a request with the messages at these ascending positions of the call."""

@@ -31,7 +31,8 @@ from ._messages import (
 from ._middleware import Middleware, Sending, check_middleware, send_through
 from ._requests import MAX_PAGE, Destination, Page, Requests, fits_headers, flag, size_of
 from ._shared_send import fits_shared_request, send_or_share
-from ._transport import TICK, History, Pace, Request, Transport
+from ._steps import TICK, run
+from ._transport import History, Pace, Request, Transport
 
 ABANDON_FOR = 1.0  # limits the cleanup after an interrupted receive
 MAX_JOB_PAUSE = 1.0  # between two looks at a running job
@@ -454,7 +455,7 @@ class Client:
 
     def _send_one(self, to: Destination, message: Message, timeout: float | None) -> Sent:
         if fits_shared_request(to, message):
-            return send_or_share(self._transport, self._requests, to, message, _end(timeout))
+            return run(send_or_share(self._transport, self._requests, to, message, _end(timeout)))
         if fits_headers(message):
             return self._call(self._requests.send(to, message), _end(timeout))
         [result] = self._send_batch(to, [message], _end(timeout))
@@ -486,7 +487,7 @@ class Client:
             Item(i, size_of(m), bool(m.dedup_key), (m.tenant, m.group) if m.group else None)
             for i, m in enumerate(messages)
         ]
-        Batch(self._transport, request, lambda: Pace(self._transport, end=end), single, stores=True).run(items)
+        run(Batch(self._transport, request, lambda: Pace(self._transport, end=end), single, stores=True).steps(items))
         results = [(item.result, item.idempotent) for item in items]
         return [r if isinstance(r, Error) else Sent(r["id"], keyed and r["status"] == 200) for r, keyed in results]
 
@@ -605,7 +606,8 @@ class Client:
         with contextlib.ExitStack() as in_flight:
             for state in states:
                 in_flight.enter_context(state.settling())
-            Batch(self._transport, request, lambda: Pace(self._transport, None, first_timeout, end=end)).run(items)
+            batch = Batch(self._transport, request, lambda: Pace(self._transport, None, first_timeout, end=end))
+            run(batch.steps(items))
             errors = [item.result if isinstance(item.result, Error) else None for item in items]
             for state, error in zip(states, errors, strict=True):
                 state.settled |= error is None

@@ -22,8 +22,8 @@ from ._runner import Call, Runner, is_async
 from ._settler import Settler
 from ._shutdown import Shutdown
 from ._slots import Slots
+from ._steps import TICK
 from ._threads import Pool, Task, start_thread
-from ._transport import TICK
 
 CANCEL_GRACE = 2.0  # how long a cancelled handler gets to return before it is abandoned
 BACKOFF_TIMEOUT = 5.0  # how long the backoff function gets to return

@@ -14,8 +14,9 @@ from ._log import describe
 from ._messages import Delivery
 from ._requests import Requests, lease_remaining
 from ._state import LEASE_GONE
+from ._steps import TICK, run
 from ._threads import start_thread
-from ._transport import TICK, History, Pace, Request, Transport
+from ._transport import History, Pace, Request, Transport
 from ._untraced import untraced
 
 FAILOVER_AFTER = 2.0  # how long a silent node gets before the next one is tried
@@ -126,7 +127,7 @@ class Renewer:
         @untraced()
         def renew_batch() -> None:
             try:
-                Batch(self._transport, request, pace).run(items)
+                run(Batch(self._transport, request, pace).steps(items))
             except BaseException as e:
                 for item in items:
                     item.result = as_error(e)

@@ -12,6 +12,7 @@ from ._errors import Error, OutcomeUnknown
 from ._lease import ERROR_PAUSE, as_error, failover_within
 from ._messages import Delivery, Json, Settlement
 from ._sharer import Member, Sharer
+from ._steps import Pause
 from ._threads import Pool, Task
 from ._transport import Failure, History, Pace, Request, is_retryable
 from ._untraced import untraced
@@ -131,7 +132,8 @@ class Settler:
         self._waiting.clear()
 
     @untraced()
-    def _carry(self, attempts: Sequence[_Attempt]) -> None:
+    def _carry(self, attempts: Sequence[_Attempt], _end_turn: Callable[[], None]) -> Sequence[Pause]:
+        """Makes one attempt, and so never pauses."""
         settlements = [attempt.settlement for attempt in attempts]
         pace = max((attempt.pace for attempt in attempts if attempt.pace), key=lambda pace: pace.timeout, default=None)
         if pace is None:
@@ -141,6 +143,7 @@ class Settler:
             if isinstance(outcome, Failure) and attempt.pace is None:
                 attempt.pace = pace.until(math.inf)
             attempt.outcome = outcome
+        return ()
 
     def _attempt(self, settlements: Sequence[Settlement], pace: Pace) -> Outcomes:
         transport, requests = self._client._transport, self._client._requests

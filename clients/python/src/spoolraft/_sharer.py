@@ -6,10 +6,11 @@ import functools
 import threading
 import time
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any
 
-from ._threads import Pool, Task
+from ._steps import Pause
+from ._threads import Pool, Task, Timer
 
 MAX_ITEMS = 1000  # that the server accepts in a batch
 MAX_REQUESTS = 2  # how many requests of a lane may be in flight before its members wait for one to end
@@ -19,16 +20,19 @@ IDLE_FOR = 10.0  # how long a thread outlasts its last request, because a client
 
 
 class Member:
-    """One attempt of a call. `wake` is called when its request has ended, on `loop` if it has one."""
+    """A part of a shared request. `wake` is called once when it has its outcome, on `loop` if it has one."""
 
     weight = 0  # the bytes that it adds to a request
     has_caller = False  # a thread or a task waits for it, and then calls `Sharer.resume`
     loop: asyncio.AbstractEventLoop | None = None
     wake: Callable[[], object]
+    is_woken = False
     group: Group | None = None
 
 
-type Carry[M: Member] = Callable[[Sequence[M]], None]  # makes one request, and stores an outcome in each member
+# Makes the request of some members, and stores an outcome in each. It yields the pauses between its attempts, and may
+# call its second argument to give up its lane's turn before it ends.
+type Carry[M: Member] = Callable[[Sequence[M], Callable[[], None]], Iterable[Pause]]
 
 
 class Group:
@@ -62,12 +66,13 @@ class Sharer:
     """Gathers the members of each lane into groups, and carries each group in a thread. Any thread may call it.
 
     A lane has the calls that one request can carry. A caller's own thread carries no other call, so an interrupt or a
-    timeout of one caller cannot affect another.
+    timeout of one caller cannot affect another. A group has no thread while it pauses.
     """
 
     def __init__(self, name: str, max_threads: int) -> None:
         self._new_pool = functools.partial(Pool, name, max_threads, idle_for=IDLE_FOR)
         self._pool = self._new_pool()
+        self._timer = Timer()
         self._lock = threading.Lock()
         self._lanes: defaultdict[str, _Lane] = defaultdict(_Lane)
 
@@ -82,22 +87,25 @@ class Sharer:
                     stranded.append(member)
                     self._forget_if_idle(key)
         for member in stranded:
-            carry([member])
-            _wake([member])
+            for pause in carry([member], lambda: None):
+                pause.block()
+            wake_all([member])
 
     def is_busy(self, key: str) -> bool:
         """Reports whether a call would have to wait. It takes no lock, because a race costs only a request."""
         lane = self._lanes.get(key) or _Lane()
         return lane.gathering is not None or not lane.has_room
 
-    def alone[T](self, key: str, make_request: Callable[[], T]) -> T:
-        """Counts a request in the caller's own thread as in flight."""
+    @contextlib.contextmanager
+    def turn(self, key: str) -> Iterator[Callable[[], None]]:
+        """Counts a caller's own request as in flight. It yields a function that ends that early."""
+        request = object()
         try:
             with self._lock:
-                self._lanes[key].in_flight.add(make_request)
-            return make_request()
+                self._lanes[key].in_flight.add(request)
+            yield lambda: self._end(key, request)
         finally:
-            self._end(key, make_request)
+            self._end(key, request)
 
     def withdraw(self, member: Member) -> bool:
         """Removes a member unless its request has left, and reports whether it did."""
@@ -142,11 +150,26 @@ class Sharer:
             lane.gathering.may_leave.set()
         if lane.has_room:
             group.may_leave.set()
-        self._pool.submit(Task(lambda: self._carry(key, group, carry)))
+        self._pool.submit(self._next_step(self._carry(key, group, carry)))
         lane.gathering = group
         return group
 
-    def _carry[M: Member](self, key: str, group: Group, carry: Carry[M]) -> None:
+    def _next_step(self, pauses: Iterator[Pause]) -> Task:
+        """Returns a task that carries a group until its next pause, and leaves the rest to another such task."""
+
+        def resume() -> None:
+            self._pool.submit_or_run(self._next_step(pauses))
+
+        def advance() -> None:
+            for pause in pauses:
+                try:
+                    return self._timer.call_at(pause.until, resume)
+                except RuntimeError:  # the system has no threads left
+                    pause.block()
+
+        return Task(advance)
+
+    def _carry[M: Member](self, key: str, group: Group, carry: Carry[M]) -> Iterator[Pause]:
         group.may_leave.wait(group.leaves_by - time.monotonic())
         with self._lock:
             group.has_left = True
@@ -155,15 +178,15 @@ class Sharer:
             if lane.gathering is group:
                 lane.gathering = None
         if group.members:
-            carry(group.members)
+            yield from carry(group.members, lambda: self._end(key, group))
         if len(group.waiting) > 1:  # otherwise the first caller to return would take a request for itself
             lane.resuming.add(group)
-            _wake(group.members)
+            wake_all(group.members)
             group.has_resumed.wait(MAX_RESUME)
             self._end(key, group)
         else:
             self._end(key, group)
-            _wake(group.members)
+            wake_all(group.members)
         group.members.clear()  # they refer to the group, and such a cycle would keep their payloads in memory
 
     def _end(self, key: str, request: object) -> None:
@@ -181,11 +204,13 @@ class Sharer:
             del self._lanes[key]
 
 
-def _wake(members: Sequence[Member]) -> None:
-    """Wakes each event loop once, which costs more than a member does."""
+def wake_all(members: Sequence[Member]) -> None:
+    """Wakes those that still sleep. It wakes each event loop once, which costs more than a member does."""
     by_loop = defaultdict(list)
     for member in members:
-        by_loop[member.loop].append(member.wake)
+        if not member.is_woken:
+            member.is_woken = True
+            by_loop[member.loop].append(member.wake)
     for loop, wakes in by_loop.items():
         if loop is None:
             _call_all(wakes)

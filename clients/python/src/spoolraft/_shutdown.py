@@ -4,7 +4,7 @@ import math
 import time
 from dataclasses import dataclass
 
-from ._transport import sleep_until
+from ._steps import Pause
 
 
 @dataclass
@@ -35,4 +35,4 @@ class Shutdown:
     def pause(self, seconds: float) -> None:
         """Sleeps, but not beyond the beginning of the shutdown."""
         end = time.monotonic() + seconds
-        sleep_until(lambda: min(end, self.stopped_at))
+        Pause(end, lambda: self.begun).block()

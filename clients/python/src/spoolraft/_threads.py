@@ -1,5 +1,7 @@
 """Daemon threads, which cannot keep the process alive if a handler or a request is abandoned."""
 
+import heapq
+import itertools
 import math
 import queue
 import threading
@@ -113,3 +115,30 @@ class Pool:
             inbox.put(None)
         for thread, _ in idle:
             thread.join(end - time.monotonic())
+
+
+class Timer:
+    """Calls quick functions at times on the monotonic clock, in one thread that ends when none is left."""
+
+    def __init__(self) -> None:
+        self._changed = threading.Condition()
+        self._due: list[tuple[float, int, Callable[[], None]]] = []
+        self._order = itertools.count()  # decides between equal times, because functions cannot be compared
+
+    def call_at(self, when: float, function: Callable[[], None]) -> None:
+        """Raises RuntimeError if the system has no threads left."""
+        with self._changed:
+            if not self._due:
+                start_thread("timer", self._serve)
+            heapq.heappush(self._due, (when, next(self._order), function))
+            self._changed.notify()
+
+    def _serve(self) -> None:
+        has_more = True
+        while has_more:
+            with self._changed:
+                while (left := self._due[0][0] - time.monotonic()) > 0:
+                    self._changed.wait(min(left, threading.TIMEOUT_MAX))
+                _, _, function = heapq.heappop(self._due)
+                has_more = bool(self._due)
+            function()

@@ -8,7 +8,7 @@ import random
 import ssl
 import threading
 import time
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
 from contextvars import ContextVar
 from dataclasses import dataclass, field, replace
 from http import HTTPStatus
@@ -25,13 +25,13 @@ from ._log import warn
 from ._messages import without_none
 from ._process import process_key
 from ._sharer import Sharer
+from ._steps import Pause, Steps, run
 from ._tls import in_handshake, shared_context
 from ._untraced import UNSAMPLED, is_untraced
 
 CONNECT_TIMEOUT = 3.0  # short, because another node may be reachable
 READY_TIMEOUT = 1.0
 FIRST_PAUSE, LONGEST_PAUSE = 0.05, 2.0
-TICK = 0.05  # how often a wait checks whether its deadline has moved
 TRUST_FOR = 1.0  # how long the TLS context is used before the client checks whether the CAs have changed
 RECONNECT_EVERY = 30.0  # how often timeouts may close all connections, whose handshakes can cause further timeouts
 FIRST_BATCH_BYTES, MAX_BATCH_BYTES = 256 << 10, 4 << 20  # of payloads, which base64 enlarges by a third
@@ -129,16 +129,11 @@ def error_of(status: int, body: Mapping[str, Any], retry_after: float, *, change
     return outcome(body["message"], status, body.get("kind", ""), body.get("details"), retry_after)
 
 
-def sleep_until(deadline: Callable[[], float]) -> None:
-    """Sleeps until a monotonic deadline that another thread may move."""
-    while (left := deadline() - time.monotonic()) > 0:
-        time.sleep(min(left, TICK))
-
-
 class Pace:
     """Schedules the attempts at one request: a round over all nodes, then exponential backoff with jitter.
 
-    No attempt starts after `deadline`, and none lasts beyond `end`. Both are on the monotonic clock.
+    No attempt starts after `deadline`, and none lasts beyond `end`. Both are on the monotonic clock. `on_answer` is
+    called before the retry of a failure that another node would not mend.
     """
 
     def __init__(
@@ -148,8 +143,10 @@ class Pace:
         first_timeout: float | None = None,
         *,
         end: float | Callable[[], float] = math.inf,
+        on_answer: Callable[[], None] = lambda: None,
     ) -> None:
         self._end = end
+        self._on_answer = on_answer
         self._transport = transport
         self._start = time.monotonic()
         self._deadline = deadline
@@ -197,19 +194,22 @@ class Pace:
         """Whether there is time for a retry after giving up on the leader."""
         return self._last_start() > self._start + 2 * SHORTCUT_TIMEOUT
 
-    def next(self, failure: Failure) -> bool:
-        """Waits for the next attempt, and reports whether there is one."""
+    def next(self, failure: Failure) -> Generator[Pause, None, bool]:
+        """Yields the pause before the next attempt, and reports whether there is one."""
+        if not failure.try_elsewhere:
+            self._on_answer()
         tried = self.attempts - self.shortcut
         if tried == 0 and failure.try_elsewhere and not isinstance(failure.error, OutcomeUnknown):
             self.attempts += 1  # a shortcut without effect does not use up the only attempt
             return True
         resume = self.next_at(failure)
-        while resume <= self._last_start():
-            if (left := resume - time.monotonic()) <= 0:
-                self.attempts += 1
-                return True
-            time.sleep(min(left, TICK))
-        return False
+        pause = Pause(resume, lambda: resume > self._last_start())
+        if not pause.is_pointless():
+            yield pause
+        if pause.is_pointless():
+            return False
+        self.attempts += 1
+        return True
 
     def next_at(self, failure: Failure) -> float:
         """Returns when the next attempt is due."""
@@ -314,6 +314,7 @@ class Transport:
         self._lock = threading.Lock()
         self._shortcut.after_fork()
         self._sessions = Sessions()  # the parent's calls would end those of the child
+        self._inherited.append(self._sharer)  # its garbage collection would continue the parent's pausing requests
         self._sharer = Sharer("send", MAX_CARRIERS)
         if self._trust_check < math.inf:
             self._trust_check = -math.inf  # gevent needs a context of its own class
@@ -333,49 +334,38 @@ class Transport:
             self._trust_check = time.monotonic() + TRUST_FOR
 
     def call[T](self, request: Request[T], pace: Pace | None = None, history: History | None = None) -> T:
+        """Makes a request with its retries in this thread."""
+        return run(self.steps(request, pace or Pace(self), history))
+
+    def steps[T](self, request: Request[T], pace: Pace, history: History | None = None) -> Steps[T]:
         """Makes a request, and retries it if that may help and cannot make it take effect twice."""
         with self.send_call(stores=request.stores, keyed=request.idempotent) as send:
-            return self.persist(request, pace or Pace(self), send, history=history)
+            return (yield from self.persist(request, pace, history or History(), send))
 
     def persist[T](
-        self,
-        request: Request[T],
-        pace: Pace,
-        send: SendCall | None,
-        positions: Sequence[int] = (),
-        *,
-        history: History | None = None,
-        failed: Failure | None = None,
-    ) -> T:
-        """Makes the attempts of a call. If the first one was part of another request, `failed` is its failure."""
-        history = history or History()
+        self, request: Request[T], pace: Pace, history: History, send: SendCall | None, positions: Sequence[int] = ()
+    ) -> Steps[T]:
+        """Makes the attempts of a call that has begun."""
         while True:
-            if failed:
-                error = history.record(failed, pace)
-                allowed = may_retry(failed, idempotent=request.idempotent, send=send)
-                if error.kind == request.final_kind or not allowed or not pace.next(failed):
-                    raise error from error.__cause__
             try:
                 return self.attempt(request, pace, send, positions)
-            except Failure as failure:
-                failed = failure
+            except Failure as e:
+                failure = e
+            error = history.record(failure, pace)
+            allowed = error.kind != request.final_kind and may_retry(failure, idempotent=request.idempotent, send=send)
+            if not allowed or not (yield from pace.next(failure)):
+                raise error from error.__cause__
 
     @contextlib.contextmanager
     def send_call(self, *, stores: bool, keyed: bool) -> Iterator[SendCall | None]:
-        send = self.begin_call(keyed=keyed) if stores else None
+        """Begins a call that stores messages, unless its requests are never retried or go to a mock."""
+        self._check_fork()
+        send = self._sessions.begin(keyed=keyed) if stores and self._names_calls else None
         try:
             yield send
         finally:
-            self.end_call(send)
-
-    def begin_call(self, *, keyed: bool) -> SendCall | None:
-        """Begins a call that stores messages, unless its requests are never retried or go to a mock."""
-        self._check_fork()
-        return self._sessions.begin(keyed=keyed) if self._names_calls else None
-
-    def end_call(self, send: SendCall | None) -> None:
-        if send:
-            self._sessions.end(send)
+            if send:
+                self._sessions.end(send)
 
     def attempt[T](
         self, request: Request[T], pace: Pace, send: SendCall | None = None, positions: Sequence[int] = ()

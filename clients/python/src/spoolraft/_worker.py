@@ -26,8 +26,9 @@ from ._sharer import MAX_ITEMS
 from ._shutdown import Shutdown
 from ._signals import Stoppable, handling_stop_signals, running
 from ._slots import Slots
+from ._steps import TICK
 from ._threads import start_thread
-from ._transport import TICK, History, Pace
+from ._transport import History, Pace
 from ._untraced import untraced
 
 LONGEST_LEASE = 365 * 24 * 3600

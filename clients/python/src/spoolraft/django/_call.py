@@ -12,7 +12,7 @@ from asgiref.sync import SyncToAsync, async_to_sync
 from .._log import describe, warn
 from .._messages import Delivery
 from .._runner import shared_loop
-from .._transport import TICK
+from .._steps import TICK
 
 FOREIGN_LOOP_ERRORS = ("Event loop is closed", "a different event loop", "a different loop")  # asyncio's texts
 

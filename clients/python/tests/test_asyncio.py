@@ -1,12 +1,18 @@
 """Coroutine handlers and the asyncio client."""
 
 import asyncio
+import contextlib
+import socket
 import sys
 import threading
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextvars import ContextVar
 
 import httpx
 import pytest
-from conftest import Observed, Spool, run_once, until
+import urllib3
+from conftest import Observed, Scripted, Spool, run_once, until
 
 import spoolraft
 from spoolraft import AsyncClient, Delivery, Message, Worker
@@ -121,7 +127,7 @@ def test_a_timeout_includes_the_wait_for_a_thread(spool: Spool, monkeypatch: pyt
         proceed.set()
         await first
 
-    monkeypatch.setattr("spoolraft._async_client.MAX_THREADS", 1)
+    monkeypatch.setattr("spoolraft._async_steps.MAX_THREADS", 1)
     asyncio.run(main())
     assert spool.stats()["total"] == 1
 
@@ -142,16 +148,130 @@ def test_a_cancelled_send_is_not_retried(spool: Spool) -> None:
     until(lambda: not threads[0].is_alive())
 
 
-def test_a_cancelled_receive_strands_nothing(spool: Spool) -> None:
+both_pools = pytest.mark.parametrize("pool", [lambda: None, lambda: Observed(id)], ids=["plain", "instrumented"])
+NewPool = Callable[[], urllib3.PoolManager | None]
+
+
+@both_pools
+def test_a_receive_that_is_cancelled_in_flight_strands_nothing(spool: Spool, pool: NewPool) -> None:
     async def main() -> None:
-        receive = asyncio.create_task(connect(spool).receive("q", wait=60))
-        await asyncio.sleep(0)
+        receive = asyncio.create_task(connect(spool, pool=pool()).receive("q", wait=60, lease=3600))
+        await asyncio.to_thread(until, lambda: spool.stats()["pending"])
         receive.cancel()
 
-    asyncio.run(main())
     spool.client.send("q", "order")
+    spool.fault("delay", "receives", when="after", count=1, delayMs=60_000)
+    asyncio.run(main())
     until(lambda: spool.stats()["releasedTotal"] == 1)
     assert spool.receive().retries == 0
+
+
+def test_a_receive_that_is_cancelled_in_doubt_strands_nothing(spool: Spool, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def cancel(_: object) -> None:
+        raise asyncio.CancelledError
+
+    monkeypatch.setattr("spoolraft._steps.Pause.wait", cancel)
+    spool.client.send("q", "order")
+    spool.fault("500", "receives", when="after", count=1)
+    with pytest.raises(asyncio.CancelledError):
+        asyncio.run(connect(spool).receive("q", lease=3600))
+    until(lambda: spool.stats()["releasedTotal"] == 1)
+
+
+@both_pools
+def test_a_cancelled_receive_ends_its_poll_and_releases_a_late_grant(spool: Spool, pool: NewPool) -> None:
+    def relay() -> None:
+        """Lets the node see the poll only after the client has ended it."""
+        with listener.accept()[0] as near, socket.create_connection(node) as far:
+            near.settimeout(60)
+            request = near.recv(65536)
+            polling.set()
+            assert near.recv(1) == b""
+            far.sendall(request)
+            near.sendall(far.recv(65536))
+
+    async def main() -> None:
+        receive = asyncio.create_task(client.receive("q", wait=60, lease=3600))
+        await asyncio.to_thread(polling.wait)
+        client.sync._transport.nodes = spool.nodes
+        receive.cancel()
+
+    polling = threading.Event()
+    node = ("127.0.0.1", urllib3.util.parse_url(spool.nodes[0]).port or 0)
+    spool.client.send("q", "order")
+    with socket.create_server(("127.0.0.1", 0)) as listener, ThreadPoolExecutor() as threads:
+        client = AsyncClient(f"http://127.0.0.1:{listener.getsockname()[1]}", "test", spool=spool.name, pool=pool())
+        relaying = threads.submit(relay)
+        asyncio.run(main())
+        relaying.result()
+    until(lambda: spool.stats()["releasedTotal"] == 1)
+
+
+def test_waiting_receives_hold_no_threads(spool: Spool, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def main() -> None:
+        receives = [asyncio.create_task(client.receive("q", wait=60)) for _ in range(count)]
+        await asyncio.sleep(0)
+        assert await client.receive("empty", wait=0) is None  # the only thread has sent all polls before this one
+        assert not any(receive.done() for receive in receives)
+        assert len(set(threading.enumerate()) - before) == 1
+        await client.send_batch("q", [Message("order")] * count)
+        assert len({delivery.id for delivery in await asyncio.gather(*receives)}) == count
+
+    monkeypatch.setattr("spoolraft._async_steps.MAX_THREADS", 1)
+    spool.client.create_queue("empty")
+    count, before, client = 200, set(threading.enumerate()), connect(spool, prefer_leader=False)
+    asyncio.run(main())
+
+
+def test_pausing_calls_hold_no_threads(scripted: Callable[..., Scripted], monkeypatch: pytest.MonkeyPatch) -> None:
+    async def main() -> None:
+        calls = [asyncio.create_task(client.publish("t", "order")) for _ in range(20)]
+        await asyncio.to_thread(until, lambda: len(server.paths) == len(calls))
+
+    monkeypatch.setattr("spoolraft._async_steps.MAX_THREADS", 1)
+    server = scripted((429, {"Retry-After": "600"}, b'{"message": "No."}'))
+    client = AsyncClient(server.url, "test", retry_for=3600)
+    asyncio.run(main())
+
+
+def test_leases_do_not_wait_behind_sends(spool: Spool, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def main() -> None:
+        client = connect(spool, pool=Observed(lambda route: route == "send" and proceed.wait(120)))
+        send = asyncio.create_task(client.send("q", "held"))
+        await asyncio.sleep(0)
+        await client.renew(delivery, timeout=60)
+        await client.ack(delivery, timeout=60)
+        proceed.set()
+        await send
+
+    monkeypatch.setattr("spoolraft._async_steps.MAX_THREADS", 1)
+    proceed = threading.Event()
+    spool.client.send("q", "order")
+    delivery = spool.receive()
+    asyncio.run(main())
+
+
+def test_a_poll_leaves_a_silent_node(spool: Spool) -> None:
+    spool.client.send("q", "order")
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        nodes = [f"http://127.0.0.1:{silent.getsockname()[1]}", *spool.nodes]
+        client = AsyncClient(nodes, "test", spool=spool.name, in_order=True, timeout=1)
+        assert asyncio.run(client.receive("q", wait=0)).text == "order"
+
+
+def test_middleware_surrounds_the_retries_in_one_context(spool: Spool) -> None:
+    class Marking(spoolraft.Middleware):
+        @contextlib.contextmanager
+        def send(self, sending: spoolraft.Sending) -> Iterator[None]:
+            with mark.set("inside"):
+                yield
+            results.extend(sending.results)
+
+    mark = ContextVar("mark", default="outside")
+    seen, results = set(), []
+    spool.fault("503", "send", count=2)
+    client = connect(spool, middleware=[Marking()], prefer_leader=False, pool=Observed(lambda _: seen.add(mark.get())))
+    assert ([asyncio.run(client.send("q", "order"))], seen) == (results, {"inside"})
 
 
 def test_both_clients_have_the_same_methods() -> None:

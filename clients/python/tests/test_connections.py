@@ -1,5 +1,6 @@
 """TLS contexts, handshakes that fail, and connections that go silent."""
 
+import asyncio
 import contextlib
 import shutil
 import socket
@@ -28,6 +29,8 @@ class Node(ThreadingHTTPServer):
         self.context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         self.context.load_cert_chain(certificates / "n1/tls.crt", certificates / "n1/tls.key")
         self.connections: list[object] = []
+        self.polls: list[object] = []
+        self.end_polls = threading.Event()
         self.faults: dict[int, str] = {}
         self.together = threading.Barrier(1)
 
@@ -66,6 +69,11 @@ class Handler(BaseHTTPRequestHandler):
         self.close_connection = fault is not None
         if fault == "silent":
             ignore(self.connection)
+        elif fault is None and "/recv" in self.path:
+            if "/empty/" not in self.path:
+                self.server.polls.append(self.client_address)
+                self.server.end_polls.wait(120)
+            self.wfile.write(b"HTTP/1.1 204 No Content\r\n\r\n")
         elif fault is None:
             self.server.together.wait(60)
             self.wfile.write(b"HTTP/1.1 201 Created\r\nSpooler-Message-Id: 1-1\r\nContent-Length: 0\r\n\r\n")
@@ -148,6 +156,29 @@ def test_a_second_timeout_keeps_the_new_connections(node: Node) -> None:
     node.faults, opened = {}, len(node.connections)
     node.open_connections(client, 3)
     assert len(node.connections) == opened + 1
+
+
+def test_a_session_ticket_is_not_taken_for_the_response_to_a_poll(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def main() -> None:
+        waiting = asyncio.create_task(client.receive("q", wait=60))
+        await asyncio.to_thread(until, lambda: node.polls)
+        for _ in range(3):
+            assert await client.receive("empty", wait=0) is None
+        assert not waiting.done()
+        node.end_polls.set()
+        assert await waiting is None
+
+    monkeypatch.setattr("spoolraft._async_steps.MAX_THREADS", 1)
+    client = spoolraft.AsyncClient(f"https://127.0.0.1:{node.server_port}", "test")
+    asyncio.run(main())
+    assert len(node.connections) == 2
+
+
+def test_a_poll_checks_the_certificate(node: Node, tmp_path: Path) -> None:
+    pool = urllib3.PoolManager(ca_certs=str(tmp_path / "other/ca.crt"))
+    client = spoolraft.AsyncClient(f"https://127.0.0.1:{node.server_port}", "test", pool=pool, retry_for=0)
+    with pytest.raises(spoolraft.Unavailable, match="certificate"):
+        asyncio.run(client.receive("empty"))
 
 
 @pytest.mark.parametrize("kind", [{"autospec": True}, {"new_callable": mock.Mock}, {}])

@@ -21,7 +21,8 @@ def describe_method(method: ast.FunctionDef) -> dict[str, str]:
     parameters += [describe_keyword(a.arg, default) for a, default in keywords if a.arg != "timeout"]
     if arguments.kwarg:
         parameters.append(f"**{arguments.kwarg.arg}")
-    result = ast.unparse(method.returns) if method.returns else "None"
+    returns = method.returns
+    result = ast.unparse(returns.slice) if isinstance(returns, ast.Subscript) else "None"  # the T of Steps[T]
     return {
         "name": method.name,
         "call": f"{method.name}({', '.join(parameters)})",

@@ -2,14 +2,14 @@
 
 import math
 import time
-from collections.abc import Callable, Generator, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
 from ._calls import SendCall
 from ._errors import Error, Refused, Unavailable
 from ._messages import Json
 from ._sharer import MAX_ITEMS
-from ._steps import Pause, Steps
+from ._steps import Steps
 from ._transport import Failure, History, Pace, Request, Response, Transport, error_of, may_retry
 
 ITEM_WEIGHT = 128  # stands for the bytes that an item takes beside its payload and attributes
@@ -103,7 +103,7 @@ class Batch:
         part: Sequence[Item],
         send: SendCall | None,
         on_progress: Callable[[Sequence[Item]], None] = lambda _: None,
-    ) -> Generator[Pause, None, Error | None]:
+    ) -> Steps[Error | None]:
         """Runs items under one name. After each attempt, `on_progress` gets those that are not finished, if any.
 
         It returns an error if it gave up on a cluster that accepts no requests.
@@ -113,14 +113,15 @@ class Batch:
             # A request that has failed may have been too large for the link.
             sent = self._fitting(pending, math.inf if pace.attempts == 1 else transport.batch_bytes.size)
             positions = [item.index - part[0].index for item in sent]
-            outcomes, whole = self._attempt(sent, pace, send, positions)
+            outcomes, whole = yield from self._attempt(sent, pace, send, positions)
             if whole and whole.too_large_for_proxy and len(sent) > 1:
                 weight = sum(item.size + ITEM_WEIGHT for item in sent)
                 transport.proxy_limit = min(transport.proxy_limit, weight / 2)
                 continue
             if whole and whole.too_large_for_proxy and (single := self._single(sent[0])):
                 try:
-                    outcomes, whole = transport.attempt(single, pace, send, positions), None
+                    outcomes = yield from transport.attempt(single, pace, send, positions)
+                    whole = None
                 except Failure as failure:
                     outcomes, whole = [failure], failure
             repeat, last = self._record(sent, outcomes, pace, send)
@@ -143,11 +144,11 @@ class Batch:
 
     def _attempt(
         self, items: Sequence[Item], pace: Pace, send: SendCall | None, positions: Sequence[int]
-    ) -> tuple[Outcomes, Failure | None]:
+    ) -> Steps[tuple[Outcomes, Failure | None]]:
         """Also returns the failure of a request that failed as a whole."""
         began, size = time.monotonic(), sum(item.size for item in items)
         try:
-            outcomes = self._transport.attempt(self._request(items), pace, send, positions)
+            outcomes = yield from self._transport.attempt(self._request(items), pace, send, positions)
         except Failure as failure:
             if size and (failure.timed_out or failure.error.status == 408):
                 self._transport.batch_bytes.shrink(size)

@@ -13,7 +13,7 @@ from typing import Any, Literal
 import urllib3
 
 from ._batch import Batch, Item, Outcomes
-from ._errors import BatchError, Error
+from ._errors import BatchError, Error, OutcomeUnknown
 from ._lease import Receive
 from ._messages import (
     Cancellation,
@@ -29,12 +29,14 @@ from ._messages import (
     without_none,
 )
 from ._middleware import Middleware, Sending, check_middleware, send_through
+from ._poll import Poll
 from ._requests import MAX_PAGE, Destination, Page, Requests, fits_headers, flag, size_of
 from ._shared_send import fits_shared_request, send_or_share
-from ._steps import TICK, run
+from ._steps import TICK, Pause, Steps, blocking, caller_gone, run
 from ._transport import History, Pace, Request, Transport
 
 ABANDON_FOR = 1.0  # limits the cleanup after an interrupted receive
+ABANDON_CANCELLED_FOR = 5.0  # nobody waits for the cleanup after a cancelled one, so it can outlast an election
 MAX_JOB_PAUSE = 1.0  # between two looks at a running job
 
 _EVERY_TENANT = "every tenant"  # no tenant's name has a space
@@ -100,12 +102,13 @@ class Client:
         """Closes idle connections and ends idle threads."""
         self._transport.close()
 
-    def _call[T](self, request: Request[T], end: float) -> T:
-        return self._transport.call(request, Pace(self._transport, end=end))
+    def _call[T](self, request: Request[T], end: float) -> Steps[T]:
+        return self._transport.steps(request, Pace(self._transport, end=end))
 
+    @blocking
     def create_queue(
         self, /, queue: str, *, exist_ok: bool = False, timeout: float | None = None, **settings: Any
-    ) -> dict[str, Any]:
+    ) -> Steps[dict[str, Any]]:
         """Creates a queue. Settings have their names in the HTTP API, such as `maxRetries`.
 
         With `exist_ok`, an existing queue gets the given settings and keeps its others. If that would delete
@@ -113,54 +116,61 @@ class Client:
         """
         end = _end(timeout)
         try:
-            return self._call(replace(self._requests.queue("PUT", queue, settings), idempotent=exist_ok), end)
+            request = replace(self._requests.queue("PUT", queue, settings), idempotent=exist_ok)
+            return (yield from self._call(request, end))
         except Error as e:
             if e.kind != "queue_exists":
                 raise
             if not exist_ok:
                 e.message += " To create or update it, pass exist_ok=True."
                 raise
-            if losses := settings and self._losses(queue, settings, end):
+            if losses := settings and (yield from self._losses(queue, settings, end)):
                 e.message += f" Changing it {', and '.join(losses)}. To accept that, call update_queue."
                 raise
         update = self._requests.queue("PATCH", queue, settings) if settings else self._requests.queue("GET", queue)
-        return self._call(replace(update, idempotent=True), end)
+        return (yield from self._call(replace(update, idempotent=True), end))
 
-    def _losses(self, queue: str, settings: dict[str, Any], end: float) -> list[str]:
+    def _losses(self, queue: str, settings: dict[str, Any], end: float) -> Steps[list[str]]:
         try:
-            return self._call(self._requests.queue_losses(queue, settings), end)
+            return (yield from self._call(self._requests.queue_losses(queue, settings), end))
         except Error as e:
             e.message += " The queue exists, and was not changed, because the request for its losses failed."
             e.message += " To change it without that check, call update_queue."
             raise
 
-    def update_queue(self, /, queue: str, *, timeout: float | None = None, **settings: Any) -> dict[str, Any]:
+    @blocking
+    def update_queue(self, /, queue: str, *, timeout: float | None = None, **settings: Any) -> Steps[dict[str, Any]]:
         """Changes the given settings, and removes those that are `None`."""
         return self._call(self._requests.queue("PATCH", queue, settings), _end(timeout))
 
-    def get_queue(self, queue: str, *, timeout: float | None = None) -> dict[str, Any]:
+    @blocking
+    def get_queue(self, queue: str, *, timeout: float | None = None) -> Steps[dict[str, Any]]:
         """Returns a queue with its `settings` and `stats`."""
         return self._call(self._requests.queue("GET", queue), _end(timeout))
 
-    def delete_queue(self, queue: str, *, missing_ok: bool = False, timeout: float | None = None) -> None:
+    @blocking
+    def delete_queue(self, queue: str, *, missing_ok: bool = False, timeout: float | None = None) -> Steps[None]:
         """Deletes a queue with its messages and deduplication keys."""
-        self._delete(self._requests.delete_queue(queue), "queue_not_found" if missing_ok else None, timeout)
+        return self._delete(self._requests.delete_queue(queue), "queue_not_found" if missing_ok else None, timeout)
 
-    def _delete(self, request: Request[None], accepted_kind: str | None, timeout: float | None) -> None:
+    def _delete(self, request: Request[None], accepted_kind: str | None, timeout: float | None) -> Steps[None]:
         """A deletion is safe to retry if the caller accepts the error that a repeat gets."""
         try:
-            self._call(replace(request, idempotent=bool(accepted_kind)), _end(timeout))
+            yield from self._call(replace(request, idempotent=bool(accepted_kind)), _end(timeout))
         except Error as e:
             if e.kind != accepted_kind:
                 raise
 
-    def purge_queue(self, queue: str, *, tenant: str = _EVERY_TENANT, timeout: float | None = None) -> int:
+    @blocking
+    def purge_queue(self, queue: str, *, tenant: str = _EVERY_TENANT, timeout: float | None = None) -> Steps[int]:
         """Discards all messages or one tenant's, even leased ones, and returns their number. Keys stay."""
-        return int(self._run_job("purge", queue, {"action": "discard"}, tenant, timeout)["done"])
+        job = yield from self._run_job("purge", queue, {"action": "discard"}, tenant, timeout)
+        return int(job["done"])
 
+    @blocking
     def redrive_queue(
         self, queue: str, *, tenant: str = _EVERY_TENANT, per_second: int | None = None, timeout: float | None = None
-    ) -> dict[str, Any]:
+    ) -> Steps[dict[str, Any]]:
         """Moves all dead letters or one tenant's back to the queues that they failed in, and waits for the end.
 
         The result is the job. Its `done` counts the moved messages, and `skipped` is present if any had to stay.
@@ -170,7 +180,7 @@ class Client:
 
     def _run_job(
         self, name: str, queue: str, order: dict[str, Any], tenant: str, timeout: float | None
-    ) -> dict[str, Any]:
+    ) -> Steps[dict[str, Any]]:
         if not tenant:  # an unset variable must not select every tenant
             raise ValueError(f"tenant must not be empty or None: omit it to {name} the messages of all tenants")
         selected = None if tenant is _EVERY_TENANT else tenant
@@ -178,17 +188,21 @@ class Client:
         end = _end(timeout)
         history = History()
         pause = TICK
-        while (job := self._transport.call(request, Pace(self._transport, end=end), history)) is None:
+        while (job := (yield from self._transport.steps(request, Pace(self._transport, end=end), history))) is None:
             history.unknown = True  # the job continues even if a later request fails
-            time.sleep(max(0, min(pause, end - time.monotonic())))
+            yield Pause(min(time.monotonic() + pause, end))
             pause = min(1.5 * pause, MAX_JOB_PAUSE)
         return job
 
-    def list_tenants(self, queue: str, *, limit: int = 100, timeout: float | None = None) -> list[dict[str, Any]]:
+    @blocking
+    def list_tenants(
+        self, queue: str, *, limit: int = 100, timeout: float | None = None
+    ) -> Steps[list[dict[str, Any]]]:
         """Returns the tenants that have the most waiting messages, largest first. `limit` is at most 1,000."""
-        tenants, _ = self._call(self._requests.tenants(queue, limit), _end(timeout))
+        tenants, _ = yield from self._call(self._requests.tenants(queue, limit), _end(timeout))
         return tenants
 
+    @blocking
     def list_messages(
         self,
         queue: str,
@@ -200,15 +214,18 @@ class Client:
         after: str | None = None,
         handles: bool = False,
         timeout: float | None = None,
-    ) -> list[dict[str, Any]]:
+    ) -> Steps[list[dict[str, Any]]]:
         """Lists up to 1,000 messages without payloads or leases. For the next page, pass the last id as `after`.
 
         With `handles`, each has a `handle` for `inspect`, `cancel` and `run_now`. A `group` is that of the `tenant`.
         """
         query = {"tenant": tenant, "group": group, "state": state, "limit": limit, "after": after}
-        messages, _ = self._call(self._requests.messages(queue, {**query, "handle": flag(handles)}), _end(timeout))
+        messages, _ = yield from self._call(
+            self._requests.messages(queue, {**query, "handle": flag(handles)}), _end(timeout)
+        )
         return messages
 
+    @blocking
     def find(
         self,
         id: str | None = None,
@@ -216,7 +233,7 @@ class Client:
         dedup_key: str | None = None,
         handles: bool = False,
         timeout: float | None = None,
-    ) -> dict[str, Any]:
+    ) -> Steps[dict[str, Any]]:
         """Searches the spool for a message, follows it through its moves, and says how it ended.
 
         It takes a message id, a stable id or a publish id, or a key whose window has not ended.
@@ -230,24 +247,28 @@ class Client:
             raise ValueError("pass either id or dedup_key")
         return self._call(self._requests.find(id, dedup_key, handles), _end(timeout))
 
-    def inspect(self, handle: str, *, timeout: float | None = None) -> Inspected:
+    @blocking
+    def inspect(self, handle: str, *, timeout: float | None = None) -> Steps[Inspected]:
         """Reads a stored message without leasing it. After the error `stale_token`, look for the message again."""
         return self._call(self._requests.inspect(handle), _end(timeout))
 
-    def cancel(self, handle: str, *, timeout: float | None = None) -> None:
+    @blocking
+    def cancel(self, handle: str, *, timeout: float | None = None) -> Steps[None]:
         """Discards a stored message, even a leased one, whose worker notices that at its next renewal.
 
         If a response is lost, the retry gets `stale_token` and raises OutcomeUnknown. `find` tells what happened.
         """
-        self._call(self._requests.discard_by_handle(handle), _end(timeout))
+        return self._call(self._requests.discard_by_handle(handle), _end(timeout))
 
-    def run_now(self, handle: str, *, timeout: float | None = None) -> None:
+    @blocking
+    def run_now(self, handle: str, *, timeout: float | None = None) -> Steps[None]:
         """Ends a message's backoff, delay or wait for its delivery time. It keeps its retry count."""
-        self._call(self._requests.run_now(handle), _end(timeout))
+        return self._call(self._requests.run_now(handle), _end(timeout))
 
+    @blocking
     def cancel_group(
         self, queue: str, group: str, *, tenant: str | None = None, timeout: float | None = None
-    ) -> Cancellation:
+    ) -> Steps[Cancellation]:
         """Discards the messages of a group that are not leased, including delayed and failed ones.
 
         A group belongs to its tenant, so pass the `tenant` with which the messages were sent.
@@ -259,7 +280,7 @@ class Client:
             raise ValueError("group must not be empty")
         query = {"tenant": tenant, "group": group, "handle": "true", "limit": MAX_PAGE}
         end, result = _end(timeout), Cancellation()
-        listed = self._list(lambda after: self._requests.messages(queue, {**query, "after": after}), end)
+        listed = yield from self._list(lambda after: self._requests.messages(queue, {**query, "after": after}), end)
         history = History()
         for message in reversed(listed):  # discarding a group's first message would make the next one deliverable
             if message["state"] == "pending":
@@ -267,7 +288,7 @@ class Client:
                 continue
             request = self._requests.discard_by_handle(message["handle"])
             try:
-                self._transport.call(request, Pace(self._transport, end=end), history)
+                yield from self._transport.steps(request, Pace(self._transport, end=end), history)
             except Error as e:
                 if e.kind != "stale_token":
                     raise
@@ -277,33 +298,39 @@ class Client:
                 history.unknown = True  # the cancellation has taken effect in part, even if a later request fails
         return result
 
-    def create_topic(self, /, topic: str, *, timeout: float | None = None, **settings: Any) -> dict[str, Any]:
+    @blocking
+    def create_topic(self, /, topic: str, *, timeout: float | None = None, **settings: Any) -> Steps[dict[str, Any]]:
         """Creates a topic, or accepts an existing one with equal settings."""
         return self._call(self._requests.topic("PUT", topic, settings), _end(timeout))
 
-    def update_topic(self, /, topic: str, *, timeout: float | None = None, **settings: Any) -> dict[str, Any]:
+    @blocking
+    def update_topic(self, /, topic: str, *, timeout: float | None = None, **settings: Any) -> Steps[dict[str, Any]]:
         """Changes the given settings."""
         return self._call(self._requests.topic("PATCH", topic, settings), _end(timeout))
 
-    def get_topic(self, topic: str, *, timeout: float | None = None) -> dict[str, Any]:
+    @blocking
+    def get_topic(self, topic: str, *, timeout: float | None = None) -> Steps[dict[str, Any]]:
         """Returns a topic with its `settings`, `stats` and `subscriptions`."""
         return self._call(self._requests.topic("GET", topic), _end(timeout))
 
-    def list_topics(self, *, timeout: float | None = None) -> list[dict[str, Any]]:
+    @blocking
+    def list_topics(self, *, timeout: float | None = None) -> Steps[list[dict[str, Any]]]:
         """Returns all topics by name, without their subscriptions."""
         return self._list(self._requests.topics, _end(timeout))
 
-    def _list(self, request: Callable[[str | None], Request[Page]], end: float) -> list[dict[str, Any]]:
-        items, after = self._call(request(None), end)
+    def _list(self, request: Callable[[str | None], Request[Page]], end: float) -> Steps[list[dict[str, Any]]]:
+        items, after = yield from self._call(request(None), end)
         while after:
-            page, after = self._call(request(after), end)
+            page, after = yield from self._call(request(after), end)
             items += page
         return items
 
-    def delete_topic(self, topic: str, *, missing_ok: bool = False, timeout: float | None = None) -> None:
+    @blocking
+    def delete_topic(self, topic: str, *, missing_ok: bool = False, timeout: float | None = None) -> Steps[None]:
         """Deletes a topic with its subscriptions and deduplication keys. Its copies stay in their queues."""
-        self._delete(self._requests.delete_topic(topic), "topic_not_found" if missing_ok else None, timeout)
+        return self._delete(self._requests.delete_topic(topic), "topic_not_found" if missing_ok else None, timeout)
 
+    @blocking
     def subscribe(
         self,
         topic: str,
@@ -316,7 +343,7 @@ class Client:
         unordered: bool = False,
         remove_filter: bool = False,
         timeout: float | None = None,
-    ) -> dict[str, Any]:
+    ) -> Steps[dict[str, Any]]:
         """Copies later publishes that match `filter` to a queue. It replaces that queue's earlier subscription.
 
         It fails rather than remove that subscription's filter, unless `remove_filter` is true.
@@ -333,11 +360,15 @@ class Client:
         request = self._requests.subscribe(topic, queue, without_none(fields), remove_filter=remove_filter)
         return self._call(request, _end(timeout))
 
-    def unsubscribe(self, topic: str, queue: str, *, missing_ok: bool = False, timeout: float | None = None) -> None:
+    @blocking
+    def unsubscribe(
+        self, topic: str, queue: str, *, missing_ok: bool = False, timeout: float | None = None
+    ) -> Steps[None]:
         """Stops copying a topic's messages to a queue. The queue keeps the copies that it has."""
         request = self._requests.unsubscribe(topic, queue)
-        self._delete(request, "subscription_not_found" if missing_ok else None, timeout)
+        return self._delete(request, "subscription_not_found" if missing_ok else None, timeout)
 
+    @blocking
     def put_schedule(
         self,
         name: str,
@@ -357,7 +388,7 @@ class Client:
         group: str | None = None,
         tenant: str | None = None,
         timeout: float | None = None,
-    ) -> dict[str, Any]:
+    ) -> Steps[dict[str, Any]]:
         """Makes the cluster send a message to `queue` or `topic` at each tick of `cron`, or `every` so many seconds.
 
         It ticks from `start_at` on, from which an interval counts, and only before `end_at`. Both need a time zone.
@@ -374,13 +405,15 @@ class Client:
         request = self._requests.put_schedule(name, {**timing, **period, "queue": queue, "topic": topic}, message)
         return self._call(request, _end(timeout))
 
-    def get_schedule(self, name: str, *, timeout: float | None = None) -> dict[str, Any]:
+    @blocking
+    def get_schedule(self, name: str, *, timeout: float | None = None) -> Steps[dict[str, Any]]:
         """Returns a schedule with its `state`, `lastTick` and `nextTicks`."""
         return self._call(self._requests.schedule(name), _end(timeout))
 
+    @blocking
     def list_schedules(
         self, *, prefix: str = _EVERY_NAME, tenant: str = _EVERY_TENANT, timeout: float | None = None
-    ) -> list[dict[str, Any]]:
+    ) -> Steps[list[dict[str, Any]]]:
         """Returns the schedules by name: all, or those whose names have a `prefix`, or those of a `tenant`."""
         if not tenant:  # an unset variable must not select every tenant's schedules
             raise ValueError("tenant must not be empty or None: omit it to list the schedules of all tenants")
@@ -390,18 +423,22 @@ class Client:
         selected = None if tenant is _EVERY_TENANT else tenant
         return self._list(lambda after: self._requests.schedules(beginning, selected, after), _end(timeout))
 
-    def pause_schedule(self, name: str, *, timeout: float | None = None) -> dict[str, Any]:
+    @blocking
+    def pause_schedule(self, name: str, *, timeout: float | None = None) -> Steps[dict[str, Any]]:
         """Stops a schedule until it is resumed. It stores no message after this has returned."""
         return self._call(self._requests.change_schedule(name, "pause"), _end(timeout))
 
-    def resume_schedule(self, name: str, *, timeout: float | None = None) -> dict[str, Any]:
+    @blocking
+    def resume_schedule(self, name: str, *, timeout: float | None = None) -> Steps[dict[str, Any]]:
         """Ends a pause, without sending the ticks that fell into it. Those that were due before it are sent."""
         return self._call(self._requests.change_schedule(name, "resume"), _end(timeout))
 
-    def delete_schedule(self, name: str, *, missing_ok: bool = False, timeout: float | None = None) -> None:
+    @blocking
+    def delete_schedule(self, name: str, *, missing_ok: bool = False, timeout: float | None = None) -> Steps[None]:
         """Deletes a schedule, which stores no message after that. Those that it has sent stay in their queues."""
-        self._delete(self._requests.delete_schedule(name), "schedule_not_found" if missing_ok else None, timeout)
+        return self._delete(self._requests.delete_schedule(name), "schedule_not_found" if missing_ok else None, timeout)
 
+    @blocking
     def send(
         self,
         queue: str,
@@ -416,11 +453,12 @@ class Client:
         traceparent: str | None = None,
         tenant: str | None = None,
         timeout: float | None = None,
-    ) -> Sent:
+    ) -> Steps[Sent]:
         """Stores a message once, and retries until the outcome is known. A `dedup_key` also covers a repeated call."""
         message = Message(payload, dedup_key, delay, attributes, group, traceparent, tenant, deliver_at, priority)
         return self._send(self._requests.to_queue(queue), message, timeout)
 
+    @blocking
     def publish(
         self,
         topic: str,
@@ -435,7 +473,7 @@ class Client:
         traceparent: str | None = None,
         tenant: str | None = None,
         timeout: float | None = None,
-    ) -> Sent:
+    ) -> Steps[Sent]:
         """Atomically stores a copy in every subscribed queue whose filter matches. It is retried like `send`.
 
         A topic without an active subscription refuses it with the kind "no_subscription".
@@ -443,39 +481,53 @@ class Client:
         message = Message(payload, dedup_key, delay, attributes, group, traceparent, tenant, deliver_at, priority)
         return self._send(self._requests.to_topic(topic), message, timeout)
 
-    def _send(self, to: Destination, message: Message, timeout: float | None) -> Sent:
+    def _send(self, to: Destination, message: Message, timeout: float | None) -> Steps[Sent]:
         return self._wrap_send(to, message, lambda final: self._send_one(to, final, timeout))
 
-    def _wrap_send(self, to: Destination, message: Message, send: Callable[[Message], Sent]) -> Sent:
+    def _wrap_send(self, to: Destination, message: Message, send: Callable[[Message], Steps[Sent]]) -> Steps[Sent]:
         """Calls `send` inside the middleware."""
-        if not self._middleware:
-            return send(message)
-        sending = Sending(to.operation, to.name, [message])
-        return send_through(self._middleware, sending, lambda final: [send(final[0])])[0]
 
-    def _send_one(self, to: Destination, message: Message, timeout: float | None) -> Sent:
+        def send_only(final: list[Message]) -> Steps[list[Sent]]:
+            return [(yield from send(final[0]))]
+
+        if not self._middleware:
+            return (yield from send(message))
+        sending = Sending(to.operation, to.name, [message])
+        [sent] = yield from send_through(self._middleware, sending, send_only)
+        return sent
+
+    def _send_one(self, to: Destination, message: Message, timeout: float | None) -> Steps[Sent]:
         if fits_shared_request(to, message):
-            return run(send_or_share(self._transport, self._requests, to, message, _end(timeout)))
+            return (yield from send_or_share(self._transport, self._requests, to, message, _end(timeout)))
         if fits_headers(message):
-            return self._call(self._requests.send(to, message), _end(timeout))
-        [result] = self._send_batch(to, [message], _end(timeout))
+            return (yield from self._call(self._requests.send(to, message), _end(timeout)))
+        [result] = yield from self._send_batch(to, [message], _end(timeout))
         if isinstance(result, Error):
             raise result
         return result
 
-    def send_batch(self, queue: str, messages: Iterable[Message], *, timeout: float | None = None) -> list[Sent]:
+    @blocking
+    def send_batch(self, queue: str, messages: Iterable[Message], *, timeout: float | None = None) -> Steps[list[Sent]]:
         """Stores any number of messages, each as `send` would. If any fails, it raises BatchError."""
         return self._send_all(self._requests.to_queue(queue), messages, timeout)
 
-    def publish_batch(self, topic: str, messages: Iterable[Message], *, timeout: float | None = None) -> list[Sent]:
+    @blocking
+    def publish_batch(
+        self, topic: str, messages: Iterable[Message], *, timeout: float | None = None
+    ) -> Steps[list[Sent]]:
         """Publishes any number of messages, each as `publish` would. If any fails, it raises BatchError."""
         return self._send_all(self._requests.to_topic(topic), messages, timeout)
 
-    def _send_all(self, to: Destination, messages: Iterable[Message], timeout: float | None) -> list[Sent]:
-        sending, end = Sending(to.operation, to.name, list(messages)), _end(timeout)
-        return send_through(self._middleware, sending, lambda final: _all_sent(self._send_batch(to, final, end)))
+    def _send_all(self, to: Destination, messages: Iterable[Message], timeout: float | None) -> Steps[list[Sent]]:
+        def send(final: list[Message]) -> Steps[list[Sent]]:
+            results = yield from self._send_batch(to, final, end)
+            return _all_sent(results)
 
-    def _send_batch(self, to: Destination, messages: Sequence[Message], end: float) -> list[Sent | Error]:
+        sending = Sending(to.operation, to.name, list(messages))
+        end = _end(timeout)
+        return send_through(self._middleware, sending, send)
+
+    def _send_batch(self, to: Destination, messages: Sequence[Message], end: float) -> Steps[list[Sent | Error]]:
         def request(part: Sequence[Item]) -> Request[Outcomes]:
             return self._requests.send_batch(to, [messages[item.index] for item in part])
 
@@ -487,16 +539,20 @@ class Client:
             Item(i, size_of(m), bool(m.dedup_key), (m.tenant, m.group) if m.group else None)
             for i, m in enumerate(messages)
         ]
-        run(Batch(self._transport, request, lambda: Pace(self._transport, end=end), single, stores=True).steps(items))
+        batch = Batch(self._transport, request, lambda: Pace(self._transport, end=end), single, stores=True)
+        yield from batch.steps(items)
         results = [(item.result, item.idempotent) for item in items]
         return [r if isinstance(r, Error) else Sent(r["id"], keyed and r["status"] == 200) for r, keyed in results]
 
+    @blocking
     def receive(
         self, queue: str, *, wait: float = 20, lease: float | None = None, timeout: float | None = None
-    ) -> Delivery | None:
+    ) -> Steps[Delivery | None]:
         """Leases the next message, or returns None if none is delivered within `wait`, which is at most 60."""
-        return next(iter(self.receive_batch(queue, 1, wait=wait, lease=lease, timeout=timeout)), None)
+        deliveries = yield from self._receive(queue, 1, wait, lease, 1, timeout)
+        return next(iter(deliveries), None)
 
+    @blocking
     def receive_batch(
         self,
         queue: str,
@@ -506,37 +562,51 @@ class Client:
         lease: float | None = None,
         per_group: int = 1,
         timeout: float | None = None,
-    ) -> list[Delivery]:
+    ) -> Steps[list[Delivery]]:
         """Leases up to `count` messages. If a response is lost, the retry returns the same leases.
 
         It waits out the queue's rate limit within `wait`. The `timeout` is in addition to `wait`.
         """
+        return self._receive(queue, count, wait, lease, per_group, timeout)
+
+    def _receive(
+        self,
+        queue: str,
+        count: int,
+        wait: float,
+        lease: float | None,
+        per_group: int,
+        timeout: float | None,
+        poll: Poll | None = None,
+    ) -> Steps[list[Delivery]]:
         check_seconds("wait", wait, zero=True)
         check_seconds("lease", lease)
         wait_end, end = time.monotonic() + wait, _end(timeout) + (wait and wait + 1)  # a poll lasts whole seconds
         while True:
             key = secrets.token_hex(16)
             request = self._requests.receive(queue, key, count, wait, lease, per_group)
-            receive = Receive(self._transport, self._requests, request)
+            receive = Receive(self._transport, self._requests, replace(request, poll=poll))
             try:
-                return receive.call(Pace(self._transport, end=end))
+                return (yield from receive.steps(Pace(self._transport, end=end)))
             except Error as e:
                 if e.kind == "rate_limited":
-                    time.sleep(max(min(e.retry_after or 1, wait_end - time.monotonic()), 0))
+                    yield Pause(min(time.monotonic() + (e.retry_after or 1), wait_end))
                     if time.monotonic() >= wait_end:
                         return []
                 elif e.kind != "receive_key_spent":
-                    if receive.granted:
-                        self._abandon_briefly(queue, key)
+                    if poll and poll.cancelled_at and isinstance(e, OutcomeUnknown):
+                        self._try_to_abandon(queue, key, poll.cancelled_at + ABANDON_CANCELLED_FOR)
+                    elif receive.granted:
+                        self._try_to_abandon(queue, key, time.monotonic() + ABANDON_FOR)
                     raise
                 wait = max(wait_end - time.monotonic(), 0)
             except KeyboardInterrupt, SystemExit:
-                self._abandon_briefly(queue, key)
+                self._try_to_abandon(queue, key, time.monotonic() + ABANDON_FOR)
                 raise
 
-    def _abandon_briefly(self, queue: str, key: str) -> None:
-        with contextlib.suppress(Error):  # the leases then expire
-            self._abandon_receive(queue, key, time.monotonic() + ABANDON_FOR, ABANDON_FOR)
+    def _try_to_abandon(self, queue: str, key: str, deadline: float) -> None:
+        with caller_gone.set(None), contextlib.suppress(Error):  # after an error, the leases expire
+            self._abandon_receive(queue, key, deadline, ABANDON_FOR)
 
     def _abandon_receive(self, queue: str, key: str, deadline: float, timeout: float) -> None:
         """Releases whatever was leased under a receive key."""
@@ -544,61 +614,70 @@ class Client:
         request = self._requests.leases_of(self._requests.receive(queue, key, 1, 0))
         try:
             deliveries = self._transport.call(request, pace)
-            self._settle_batch([Settlement(d, "release") for d in deliveries], deadline + timeout, timeout)
+            run(self._settle_batch([Settlement(d, "release") for d in deliveries], deadline + timeout, timeout))
         except Error as e:
             if e.kind not in ("receive_key_spent", "rate_limited"):
                 raise
 
-    def ack(self, delivery: Delivery, *, timeout: float | None = None) -> None:
+    @blocking
+    def ack(self, delivery: Delivery, *, timeout: float | None = None) -> Steps[None]:
         """Removes a processed message."""
-        self._settle(Settlement(delivery, "ack"), timeout)
+        return self._settle(Settlement(delivery, "ack"), timeout)
 
+    @blocking
     def nack(
         self, delivery: Delivery, *, reason: str | None = None, delay: float | None = None, timeout: float | None = None
-    ) -> None:
+    ) -> Steps[None]:
         """Retries a message, or fails it if it has no retries left. `delay` overrides the queue's backoff."""
-        self._settle(Settlement(delivery, "nack", delay, reason), timeout)
+        return self._settle(Settlement(delivery, "nack", delay, reason), timeout)
 
-    def release(self, delivery: Delivery, *, delay: float | None = None, timeout: float | None = None) -> None:
+    @blocking
+    def release(self, delivery: Delivery, *, delay: float | None = None, timeout: float | None = None) -> Steps[None]:
         """Returns a message to its queue without counting a retry."""
-        self._settle(Settlement(delivery, "release", delay), timeout)
+        return self._settle(Settlement(delivery, "release", delay), timeout)
 
+    @blocking
     def postpone(
         self, delivery: Delivery, *, reason: str | None = None, delay: float | None = None, timeout: float | None = None
-    ) -> None:
+    ) -> Steps[None]:
         """Works like `release`, but stores the reason and does not restart the message's retention.
 
         If the queue has a retention, the message moves to the dead-letter queue, if there is one, when that ends.
         """
-        self._end_lease(delivery, self._requests.postpone(delivery, delay, reason), timeout)
+        return self._end_lease(delivery, self._requests.postpone(delivery, delay, reason), timeout)
 
-    def fail(self, delivery: Delivery, *, reason: str | None = None, timeout: float | None = None) -> None:
+    @blocking
+    def fail(self, delivery: Delivery, *, reason: str | None = None, timeout: float | None = None) -> Steps[None]:
         """Fails a message without further retries."""
-        self._settle(Settlement(delivery, "fail", reason=reason), timeout)
+        return self._settle(Settlement(delivery, "fail", reason=reason), timeout)
 
-    def discard(self, delivery: Delivery, *, timeout: float | None = None) -> None:
+    @blocking
+    def discard(self, delivery: Delivery, *, timeout: float | None = None) -> Steps[None]:
         """Removes a message that was not processed."""
-        self._settle(Settlement(delivery, "discard"), timeout)
+        return self._settle(Settlement(delivery, "discard"), timeout)
 
-    def _settle(self, settlement: Settlement, timeout: float | None) -> None:
-        self._end_lease(settlement.delivery, self._requests.settle(settlement), timeout)
+    def _settle(self, settlement: Settlement, timeout: float | None) -> Steps[None]:
+        return self._end_lease(settlement.delivery, self._requests.settle(settlement), timeout)
 
-    def _end_lease[T](self, delivery: Delivery, request: Request[T], timeout: float | None) -> T:
+    def _end_lease[T](self, delivery: Delivery, request: Request[T], timeout: float | None) -> Steps[T]:
         state = delivery._state
         try:
             with state.settling():
-                result = self._call(request, _end(timeout))
+                result = yield from self._call(request, _end(timeout))
                 state.settled = True
         except Error as e:
             state.note(e)
             raise
         return result
 
-    def settle_batch(self, settlements: Iterable[Settlement], *, timeout: float | None = None) -> None:
+    @blocking
+    def settle_batch(self, settlements: Iterable[Settlement], *, timeout: float | None = None) -> Steps[None]:
         """Settles any number of deliveries. If any fails, it raises BatchError."""
-        self._settle_batch(list(settlements), _end(timeout))
+        return self._settle_batch(list(settlements), _end(timeout))
 
-    def _settle_batch(self, listed: Sequence[Settlement], end: float, first_timeout: float | None = None) -> None:
+    def _settle_batch(
+        self, listed: Sequence[Settlement], end: float, first_timeout: float | None = None
+    ) -> Steps[None]:
         def request(part: Sequence[Item]) -> Request[Outcomes]:
             return self._requests.settle_batch([listed[item.index] for item in part])
 
@@ -607,7 +686,7 @@ class Client:
             for state in states:
                 in_flight.enter_context(state.settling())
             batch = Batch(self._transport, request, lambda: Pace(self._transport, None, first_timeout, end=end))
-            run(batch.steps(items))
+            yield from batch.steps(items)
             errors = [item.result if isinstance(item.result, Error) else None for item in items]
             for state, error in zip(states, errors, strict=True):
                 state.settled |= error is None
@@ -616,27 +695,34 @@ class Client:
                 state.note(error)
         _raise_failures(errors)
 
-    def ack_and_send(self, delivery: Delivery, queue: str, message: Message, *, timeout: float | None = None) -> Sent:
+    @blocking
+    def ack_and_send(
+        self, delivery: Delivery, queue: str, message: Message, *, timeout: float | None = None
+    ) -> Steps[Sent]:
         """Atomically acks a delivery and stores a message. It is safe to retry even without a deduplication key."""
         return self._ack_and_send(delivery, self._requests.to_queue(queue), message, timeout)
 
+    @blocking
     def ack_and_publish(
         self, delivery: Delivery, topic: str, message: Message, *, timeout: float | None = None
-    ) -> Sent:
+    ) -> Steps[Sent]:
         """Atomically acks a delivery and publishes a message. It is safe to retry even without a deduplication key."""
         return self._ack_and_send(delivery, self._requests.to_topic(topic), message, timeout)
 
-    def _ack_and_send(self, delivery: Delivery, to: Destination, message: Message, timeout: float | None) -> Sent:
-        def send(final: Message) -> Sent:
+    def _ack_and_send(
+        self, delivery: Delivery, to: Destination, message: Message, timeout: float | None
+    ) -> Steps[Sent]:
+        def send(final: Message) -> Steps[Sent]:
             return self._end_lease(delivery, self._requests.ack_and_send(delivery, to, final), timeout)
 
         return self._wrap_send(to, message, send)
 
-    def renew(self, delivery: Delivery, *, lease: float | None = None, timeout: float | None = None) -> None:
+    @blocking
+    def renew(self, delivery: Delivery, *, lease: float | None = None, timeout: float | None = None) -> Steps[None]:
         """Restarts a lease, for `lease` seconds or the queue's lease timeout."""
         check_seconds("lease", lease)
         try:
-            delivery._state.deadline = self._call(self._requests.renew(delivery, lease), _end(timeout))
+            delivery._state.deadline = yield from self._call(self._requests.renew(delivery, lease), _end(timeout))
         except Error as e:
             delivery._state.note(e)
             raise

@@ -14,7 +14,7 @@ from ._log import describe
 from ._messages import Delivery
 from ._requests import Requests, lease_remaining
 from ._state import LEASE_GONE
-from ._steps import TICK, run
+from ._steps import TICK, Steps, run
 from ._threads import start_thread
 from ._transport import History, Pace, Request, Transport
 from ._untraced import untraced
@@ -169,10 +169,10 @@ class Receive:
         self._renewer: Renewer | None = None
         self._kept: dict[str, Delivery] = {}
 
-    def call(self, pace: Pace, history: History | None = None) -> list[Delivery]:
+    def steps(self, pace: Pace, history: History | None = None) -> Steps[list[Delivery]]:
         try:
             request = replace(self._request, on_progress=self._progress)
-            deliveries = self._transport.call(request, pace, history)
+            deliveries = yield from self._transport.steps(request, pace, history)
         finally:
             if self._renewer:
                 self._renewer.closed.set()

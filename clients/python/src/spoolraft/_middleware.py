@@ -10,6 +10,7 @@ from typing import Any, Literal
 from ._errors import BatchError, Error
 from ._log import warn
 from ._messages import Delivery, Message, Sent
+from ._steps import Steps
 
 NEEDS_CONTEXT_MANAGER = "a middleware's method must return a context manager; use contextlib.contextmanager"
 
@@ -62,17 +63,17 @@ def _fail_if_abandoned(delivery: Delivery) -> None:
 
 
 def send_through(
-    middleware: Sequence[Middleware], sending: Sending, send: Callable[[list[Message]], list[Sent]]
-) -> list[Sent]:
+    middleware: Sequence[Middleware], sending: Sending, send: Callable[[list[Message]], Steps[list[Sent]]]
+) -> Steps[list[Sent]]:
     if not middleware:
-        return send(sending.messages)
+        return (yield from send(sending.messages))
     sending.messages = [_with_own_attributes(m) for m in sending.messages]
     count = len(sending.messages)
     entered = _enter(m.send(sending) for m in middleware)
     try:
         if len(sending.messages) != count:
             raise ValueError("middleware must not add or remove messages, so nothing was sent")
-        results = send(sending.messages)
+        results = yield from send(sending.messages)
     except BaseException as e:
         sending.results = tuple(e.results) if isinstance(e, BatchError) else ()
         _exit_after_send(entered, type(e), e, e.__traceback__)

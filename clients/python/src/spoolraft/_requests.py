@@ -238,7 +238,7 @@ class Requests:
     def leases_of(self, receive: Request[list[Delivery]]) -> Request[list[Delivery]]:
         """Repeats a receive without its payloads."""
         query = {"max": 1, "waitSeconds": 0, "receiveKey": receive.query["receiveKey"], "leasesOnly": "true"}
-        return replace(receive, query=query, wait=0)
+        return replace(receive, query=query, wait=0, poll=None)
 
     def settle(self, s: Settlement) -> Request[None]:
         reason = truncate_reason(s.reason)

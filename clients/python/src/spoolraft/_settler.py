@@ -12,7 +12,7 @@ from ._errors import Error, OutcomeUnknown
 from ._lease import ERROR_PAUSE, as_error, failover_within
 from ._messages import Delivery, Json, Settlement
 from ._sharer import Member, Sharer
-from ._steps import Pause
+from ._steps import Pause, run
 from ._threads import Pool, Task
 from ._transport import Failure, History, Pace, Request, is_retryable
 from ._untraced import untraced
@@ -114,7 +114,7 @@ class Settler:
         def send() -> None:
             pace = Pace(transport, None, failover_within(state.deadline))
             with contextlib.suppress(Failure), state.settling():
-                transport.attempt(self._client._requests.postpone(delivery, delay, reason), pace)
+                run(transport.attempt(self._client._requests.postpone(delivery, delay, reason), pace))
                 state.settled = True
 
         self._postponing.submit_or_run(task := Task(send, wake))
@@ -149,9 +149,9 @@ class Settler:
         transport, requests = self._client._transport, self._client._requests
         try:
             if len(settlements) > 1:
-                return transport.attempt(_in_place(requests.settle_batch(settlements)), pace)
+                return run(transport.attempt(_in_place(requests.settle_batch(settlements)), pace))
             # Proxies, metrics and fault rules know a single request by its operation.
-            transport.attempt(_in_place(requests.settle(settlements[0])), pace)
+            run(transport.attempt(_in_place(requests.settle(settlements[0])), pace))
             return [{}]
         except Failure as failure:
             if failure.too_large_for_proxy and (half := len(settlements) // 2):

@@ -15,7 +15,7 @@ from ._lease import as_error
 from ._messages import Message, Sent, encode_message
 from ._requests import Destination, Requests, fits_headers, size_of
 from ._sharer import Member, wake_all
-from ._steps import Pause, Steps
+from ._steps import Steps, Wait
 from ._transport import Failure, Pace, Request, Transport, is_retryable
 
 MAX_SHARED_MESSAGE = 16 << 10  # a larger one costs more in base64 than a request of its own does
@@ -42,7 +42,7 @@ def send_or_share(
     lane = _lane_of(to, message)
     if sharer.is_busy(lane) and not is_instrumented(transport.pool):
         send = SharedSend(transport, requests, to, message, end)
-        send.block()
+        yield send
         return send.outcome() or (yield from send.alone())
     with sharer.turn(lane) as end_turn:
         return (yield from transport.steps(requests.send(to, message), Pace(transport, end=end, on_answer=end_turn)))
@@ -54,7 +54,7 @@ def _is_sampled(message: Message) -> bool:
 
 
 class SharedSend(Member, Item):
-    """Call `block` or `wait` once, then `outcome`, and then `alone` if that returns None."""
+    """Wait for it once. Then call `outcome`, and `alone` if that returns None."""
 
     has_caller = True
 
@@ -155,7 +155,7 @@ class SharedSend(Member, Item):
         return error.kind in ("", "predecessor_failed")
 
 
-def _carry(sends: Sequence[SharedSend], end_turn: Callable[[], None]) -> Iterator[Pause]:
+def _carry(sends: Sequence[SharedSend], end_turn: Callable[[], None]) -> Iterator[Wait]:
     """Makes one named call for all sends. The sharer wakes those that last until its end."""
     first = sends[0]
     transport = first._transport

@@ -9,7 +9,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any
 
-from ._steps import Pause
+from ._steps import Pause, Wait
 from ._threads import Pool, Task, Timer
 
 MAX_ITEMS = 1000  # that the server accepts in a batch
@@ -32,7 +32,7 @@ class Member:
 
 # Makes the request of some members, and stores an outcome in each. It yields the pauses between its attempts, and may
 # call its second argument to give up its lane's turn before it ends.
-type Carry[M: Member] = Callable[[Sequence[M], Callable[[], None]], Iterable[Pause]]
+type Carry[M: Member] = Callable[[Sequence[M], Callable[[], None]], Iterable[Wait]]
 
 
 class Group:
@@ -154,7 +154,7 @@ class Sharer:
         lane.gathering = group
         return group
 
-    def _next_step(self, pauses: Iterator[Pause]) -> Task:
+    def _next_step(self, pauses: Iterator[Wait]) -> Task:
         """Returns a task that carries a group until its next pause, and leaves the rest to another such task."""
 
         def resume() -> None:
@@ -162,6 +162,7 @@ class Sharer:
 
         def advance() -> None:
             for pause in pauses:
+                assert isinstance(pause, Pause), "only a receive waits for anything else"
                 try:
                     return self._timer.call_at(pause.until, resume)
                 except RuntimeError:  # the system has no threads left
@@ -169,7 +170,7 @@ class Sharer:
 
         return Task(advance)
 
-    def _carry[M: Member](self, key: str, group: Group, carry: Carry[M]) -> Iterator[Pause]:
+    def _carry[M: Member](self, key: str, group: Group, carry: Carry[M]) -> Iterator[Wait]:
         group.may_leave.wait(group.leaves_by - time.monotonic())
         with self._lock:
             group.has_left = True

@@ -8,8 +8,7 @@ import random
 import ssl
 import threading
 import time
-from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
-from contextvars import ContextVar
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from http import HTTPStatus
 from typing import Any
@@ -23,9 +22,10 @@ from ._leader import LEADER_HEADER, SHORTCUT_TIMEOUT, Shortcut
 from ._link import LARGE_BODY, MAX_BUFFERED, SLOWEST_LINK, BatchLimit, Upload, download
 from ._log import warn
 from ._messages import without_none
+from ._poll import Poll
 from ._process import process_key
 from ._sharer import Sharer
-from ._steps import Pause, Steps, run
+from ._steps import Pause, Steps, is_caller_gone, run
 from ._tls import in_handshake, shared_context
 from ._untraced import UNSAMPLED, is_untraced
 
@@ -42,9 +42,6 @@ TOO_LARGE_FOR_PROXY = (
     "A proxy refused the request as too large (413), so nothing changed. "
     "Raise its limit on request bodies, or send less."
 )
-
-# An asyncio caller sets this event when it is cancelled, so that its thread makes no further attempts.
-caller_gone: ContextVar[threading.Event | None] = ContextVar("caller_gone", default=None)
 
 
 @dataclass
@@ -80,6 +77,12 @@ class Request[T]:
     on_progress: Callable[[Mapping[str, str], float], None] | None = None  # gets the headers of a 200, and `began`
     read_only: bool = False  # it changes nothing, although it is no GET
     stores: bool = False  # it is a send or a publish, whose call is named
+    poll: Poll | None = None  # it is a long poll of AsyncClient
+
+    @property
+    def target(self) -> str:
+        query = self.query and urlencode(without_none(self.query))
+        return f"{self.path}?{query}" if query else self.path
 
     @property
     def is_change(self) -> bool:
@@ -168,12 +171,16 @@ class Pace:
 
     @property
     def end(self) -> float:
-        gone = caller_gone.get()
-        return -math.inf if gone and gone.is_set() else self.cut_off()
+        return -math.inf if is_caller_gone() else self.cut_off()
 
     def cut_off(self) -> float:
         """Returns when an attempt that has begun is given up."""
         return self._end() if callable(self._end) else self._end
+
+    @property
+    def time_left(self) -> float:
+        """The longest timeout for a socket, which must not be 0."""
+        return max(self.cut_off() - time.monotonic(), 0.001)
 
     @property
     def over(self) -> bool:
@@ -194,7 +201,7 @@ class Pace:
         """Whether there is time for a retry after giving up on the leader."""
         return self._last_start() > self._start + 2 * SHORTCUT_TIMEOUT
 
-    def next(self, failure: Failure) -> Generator[Pause, None, bool]:
+    def next(self, failure: Failure) -> Steps[bool]:
         """Yields the pause before the next attempt, and reports whether there is one."""
         if not failure.try_elsewhere:
             self._on_answer()
@@ -348,7 +355,7 @@ class Transport:
         """Makes the attempts of a call that has begun."""
         while True:
             try:
-                return self.attempt(request, pace, send, positions)
+                return (yield from self.attempt(request, pace, send, positions))
             except Failure as e:
                 failure = e
             error = history.record(failure, pace)
@@ -369,12 +376,13 @@ class Transport:
 
     def attempt[T](
         self, request: Request[T], pace: Pace, send: SendCall | None = None, positions: Sequence[int] = ()
-    ) -> T:
+    ) -> Steps[T]:
         """Makes one attempt, for the messages at `positions` if it is part of a call. It raises only Failure."""
         if send is None:
-            return self._attempt(request, pace)
+            return (yield from self._attempt(request, pace))
         if send.needs_name:
-            send.choose_name(self._ticket(pace))
+            ticket = yield from self._ticket(pace)
+            send.choose_name(ticket)
         if pace.attempts > 1:  # a call that an overloaded node has refused keeps its place in line
             request = replace(request, headers={**request.headers, "Spoolraft-Waited-Ms": pace.waited_ms})
         if send.name:  # `idempotent` stays, so that a send without a key waits out a silence patiently
@@ -382,7 +390,7 @@ class Transport:
             headers = {**request.headers, "Spoolraft-Call": send.header(positions)}
             request = replace(request, query=query, headers=headers)
         try:
-            result = self._attempt(request, pace)
+            result = yield from self._attempt(request, pace)
         except Failure as failure:
             send.note(failure.error)
             raise
@@ -390,19 +398,20 @@ class Transport:
             send.note(item.error)
         return result
 
-    def _ticket(self, pace: Pace) -> str:
+    def _ticket(self, pace: Pace) -> Steps[str]:
         """Returns a ticket, or "" if it gets none. It raises Failure if the node is unavailable."""
         if self._sessions.wants_ticket:
             try:
-                self._sessions.note_ticket(self._attempt(TICKET_REQUEST, pace))
+                ticket = yield from self._attempt(TICKET_REQUEST, pace)
             except Failure as failure:
                 status = failure.error.status
                 if status in (0, 408, 429) or (status >= 500 and status != HTTPStatus.NOT_IMPLEMENTED):
                     raise
-                self._sessions.note_ticket("")  # the send goes ahead, because a proxy may forward only some paths
+                ticket = ""  # the send goes ahead, because a proxy may forward only some paths
+            self._sessions.note_ticket(ticket)
         return self._sessions.ticket
 
-    def _attempt[T](self, request: Request[T], pace: Pace) -> T:
+    def _attempt[T](self, request: Request[T], pace: Pace) -> Steps[T]:
         self._check_fork()
         if pace.end <= time.monotonic():
             raise Failure(Unavailable("The call ran out of time before this request was sent."), final=True)
@@ -422,7 +431,10 @@ class Transport:
                     self._node += 1
 
         try:
-            response = self._exchange(address, request, timeout, pace)
+            if request.poll and request.poll.waits_on_loop:
+                response = yield from self._exchange_on_loop(address, request, request.poll, timeout, pace)
+            else:
+                response = self._exchange(address, request, timeout, pace)
             result = self._read(request, response)
         except Failure as failure:
             self.met = self.met or (failure.error.status != 0 and not failure.error._foreign)
@@ -471,20 +483,14 @@ class Transport:
 
     def _exchange[T](self, node: str, request: Request[T], timeout: float, pace: Pace) -> Response:
         self._check_trust()
-        query = request.query and urlencode(without_none(request.query))
-        headers = urllib3.HTTPHeaderDict(self.pool.headers or None)
-        for name, value in request.headers.items():
-            if value is not None:
-                headers[name] = str(value)
-        headers["Authorization"] = f"Bearer {self._api_key}"
-        if not request.is_change and is_untraced.get():  # the node would begin a trace for a periodic read
-            headers["traceparent"] = UNSAMPLED
+        url = node + request.target
+        headers = self._headers(request)
 
         def send(body: bytes | Iterable[bytes] | None, connect: float, read: float) -> urllib3.BaseHTTPResponse:
-            limit = max(pace.cut_off() - time.monotonic(), 0.001)
+            limit = pace.time_left
             return self.pool.request(
                 request.method,
-                node + request.path + (f"?{query}" if query else ""),
+                url,
                 body=body,
                 headers=headers,
                 timeout=urllib3.Timeout(limit if limit < math.inf else None, connect=connect, read=read),
@@ -493,31 +499,51 @@ class Transport:
                 preload_content=False,
             )
 
-        def on_progress() -> None:
-            if request.on_progress and response.status == 200:
-                request.on_progress(response.headers, began)
-
         try:
             if request.body and len(request.body) > LARGE_BODY:
                 headers["Content-Length"] = str(len(request.body))
                 upload = Upload(request.body, pace.buffered_for(request), lambda left: bool(self._probe(node, left)))
                 response = upload.send(send, min(timeout, CONNECT_TIMEOUT), timeout, pace.cut_off())
             else:
-                response = send(request.body, min(timeout, CONNECT_TIMEOUT), timeout + request.wait)
-            began = time.monotonic()
-            body = download(response, pace.cut_off, on_progress)
+                with request.poll.watching(self.pool, url) if request.poll else contextlib.nullcontext():
+                    response = send(request.body, min(timeout, CONNECT_TIMEOUT), timeout + request.wait)
+            return _download(request, response, pace)
         except urllib3.exceptions.HTTPError as cause:
-            error: Error
-            if _never_sent(cause):
-                error = Unavailable(f"{node} could not be reached, so nothing happened: {cause}")
-            else:
-                outcome = OutcomeUnknown if request.is_change else Unavailable
-                error = outcome(f"The connection to {node} was lost before the response arrived: {cause}")
-                if isinstance(cause, urllib3.exceptions.TimeoutError):
-                    self._leave_connections()
-            error.__cause__ = cause
-            raise Failure(error) from None
-        return Response(response.status, response.headers, body, began)
+            raise self._connection_failure(node, request, cause) from None
+
+    def _exchange_on_loop[T](
+        self, node: str, request: Request[T], poll: Poll, timeout: float, pace: Pace
+    ) -> Steps[Response]:
+        self._check_trust()
+        connect = min(timeout, CONNECT_TIMEOUT, pace.time_left)
+        read = min(timeout + request.wait, pace.time_left)
+        try:
+            response = yield from poll.request(self.pool, node + request.target, self._headers(request), connect, read)
+            return _download(request, response, pace)
+        except urllib3.exceptions.HTTPError as cause:
+            raise self._connection_failure(node, request, cause) from None
+
+    def _headers[T](self, request: Request[T]) -> urllib3.HTTPHeaderDict:
+        headers = urllib3.HTTPHeaderDict(self.pool.headers or None)
+        for name, value in request.headers.items():
+            if value is not None:
+                headers[name] = str(value)
+        headers["Authorization"] = f"Bearer {self._api_key}"
+        if not request.is_change and is_untraced.get():  # the node would begin a trace for a periodic read
+            headers["traceparent"] = UNSAMPLED
+        return headers
+
+    def _connection_failure[T](self, node: str, request: Request[T], cause: Exception) -> Failure:
+        error: Error
+        if _never_sent(cause):
+            error = Unavailable(f"{node} could not be reached, so nothing happened: {cause}")
+        else:
+            outcome = OutcomeUnknown if request.is_change else Unavailable
+            error = outcome(f"The connection to {node} was lost before the response arrived: {cause}")
+            if isinstance(cause, urllib3.exceptions.TimeoutError):
+                self._leave_connections()
+        error.__cause__ = cause
+        return Failure(error)
 
     def _read[T](self, request: Request[T], response: Response) -> T:
         status, change = response.status, request.is_change
@@ -543,6 +569,16 @@ class Transport:
         error = outcome(message + " Check the API address." * wrong_address, status, retry_after=retry_after)
         error._foreign = True
         raise Failure(error, final=wrong_address)
+
+
+def _download[T](request: Request[T], response: urllib3.BaseHTTPResponse, pace: Pace) -> Response:
+    def on_progress() -> None:
+        if request.on_progress and response.status == 200:
+            request.on_progress(response.headers, began)
+
+    began = time.monotonic()
+    body = download(response, pace.cut_off, on_progress)
+    return Response(response.status, response.headers, body, began)
 
 
 def _failed_items(result: object) -> list[Failure]:

@@ -26,7 +26,7 @@ from ._sharer import MAX_ITEMS
 from ._shutdown import Shutdown
 from ._signals import Stoppable, handling_stop_signals, running
 from ._slots import Slots
-from ._steps import TICK
+from ._steps import TICK, run
 from ._threads import start_thread
 from ._transport import History, Pace
 from ._untraced import untraced
@@ -186,7 +186,7 @@ class Worker:
             began = time.monotonic()
             try:
                 stopwatch = Stopwatch()
-                deliveries = receive.call(pace, history)
+                deliveries = run(receive.steps(pace, history))
                 age = stopwatch.elapsed
                 for delivery in deliveries:
                     delivery._state.age = age

@@ -18,6 +18,7 @@ from ..._client import Client
 from ..._errors import Error
 from ..._log import describe, warn
 from ..._messages import Message, Sent
+from ..._steps import Steps, run
 from ..._transport import FIRST_PAUSE, Pace, is_retryable
 from .._commit import after_commit, open_transactions
 from .._record import Record
@@ -113,18 +114,18 @@ class Outbox:
         transport, requests = self.client._transport, self.client._requests
         to = requests.to_queue(queue)
 
-        def attempt(final: Message) -> Sent:
+        def attempt(final: Message) -> Steps[Sent]:
             start = time.monotonic()
             pace = Pace(transport, lambda: start + FIRST_PAUSE, end=start + timeout)
-            return transport.call(requests.send(to, final), pace)
+            return transport.steps(requests.send(to, final), pace)
 
         try:
-            self.client._wrap_send(to, message, attempt)
+            run(self.client._wrap_send(to, message, attempt))
         except Error as e:
             if e.kind != "queue_not_found":
                 raise
             self.create_queues(timeout)
-            self.client._wrap_send(to, message, attempt)
+            run(self.client._wrap_send(to, message, attempt))
 
     def find(self, task_id: str) -> Record | None:
         for database in outbox_databases():

@@ -2,10 +2,12 @@
 
 import asyncio
 import contextlib
+import os
 import shutil
 import socket
 import ssl
 import subprocess
+import sys
 import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -16,7 +18,7 @@ from unittest import mock
 
 import pytest
 import urllib3
-from conftest import until
+from conftest import ROOT, until
 
 import spoolraft
 
@@ -101,6 +103,21 @@ def test_all_connections_share_one_context(node: Node) -> None:
         for _ in range(2):
             node.open_connections(node.connect(), 3)
     assert loads.call_count == 1
+
+
+PATCHED_LATE = """
+import sys, spoolraft
+client = spoolraft.Client(sys.argv[1], "test", retry_for=0)
+client.send("q", "before")
+import gevent.monkey, gevent.pool
+gevent.monkey.patch_all()
+gevent.pool.Pool().map(lambda _: client.send("q", "after"), range(2))
+"""
+
+
+def test_tls_works_after_gevent_has_patched_the_process(node: Node) -> None:
+    command = [sys.executable, "-B", "-c", PATCHED_LATE, f"https://127.0.0.1:{node.server_port}"]
+    subprocess.run(command, env={**os.environ, "PYTHONPATH": str(ROOT / "clients/python/src")}, check=True, timeout=120)
 
 
 def test_a_changed_ca_file_needs_no_restart(node: Node, tmp_path: Path) -> None:

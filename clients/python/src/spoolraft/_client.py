@@ -644,7 +644,7 @@ class Client:
 
         If the queue has a retention, the message moves to the dead-letter queue, if there is one, when that ends.
         """
-        return self._end_lease(delivery, self._requests.postpone(delivery, delay, reason), timeout)
+        return self._settle(Settlement(delivery, "postpone", delay, reason), timeout)
 
     @blocking
     def fail(self, delivery: Delivery, *, reason: str | None = None, timeout: float | None = None) -> Steps[None]:

@@ -248,12 +248,11 @@ class Jobs:
             yield from self._warn(delivery, f"the {settlement.op} failed, so it may be delivered again: {failure}")
 
     def _postpone(self, delivery: Delivery, reason: str) -> Steps:
-        """Returns a message without counting a retry. If that fails, it releases it."""
+        """Returns a message without counting a retry, because its successor found no room."""
         end = time.monotonic() + FULL_PAUSE
         while time.monotonic() < min(end, self._shutdown.stopped_at):
             yield
-        if not (yield from self._settler.postpone(delivery, FULL_DELAY, reason, self._waker(delivery))):
-            yield from self._settle(Settlement(delivery, "release", FULL_DELAY))
+        yield from self._settle(Settlement(delivery, "postpone", FULL_DELAY, reason))
 
     def _retry(self, nack: Settlement, error: BaseException) -> Steps:
         """Nacks a message so that it is delivered again after a backoff."""

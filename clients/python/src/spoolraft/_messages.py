@@ -160,23 +160,23 @@ class Inspected(Delivery):
 
 @dataclass(frozen=True)
 class Settlement:
-    """One item of `Client.settle_batch`. `delay` is for a nack or release, and `reason` for a nack or fail."""
+    """One item of `Client.settle_batch`. It takes a `delay` and a `reason` if the method named `op` does."""
 
     delivery: Delivery
-    op: Literal["ack", "nack", "release", "fail", "discard"] = "ack"
+    op: Literal["ack", "nack", "release", "postpone", "fail", "discard"] = "ack"
     delay: float | None = None
     reason: str | None = None
 
     def __post_init__(self) -> None:
-        if self.op not in ("ack", "nack", "release", "fail", "discard"):
-            raise ValueError(f"op must be ack, nack, release, fail or discard, but is {self.op!r}")
+        if self.op not in ("ack", "nack", "release", "postpone", "fail", "discard"):
+            raise ValueError(f"op must be ack, nack, release, postpone, fail or discard, but is {self.op!r}")
         check_seconds("delay", self.delay, zero=True)
-        if self.delay is not None and self.op not in ("nack", "release"):
-            raise ValueError(f"delay applies only to nack and release, not to {self.op}")
+        if self.delay is not None and self.op not in ("nack", "release", "postpone"):
+            raise ValueError(f"delay applies only to nack, release and postpone, not to {self.op}")
         if self.reason and not isinstance(self.reason, str):
             raise TypeError(f"reason must be a str, not {type(self.reason).__name__}")
-        if self.reason and self.op not in ("nack", "fail"):
-            raise ValueError(f"reason applies only to nack and fail, not to {self.op}")
+        if self.reason and self.op not in ("nack", "postpone", "fail"):
+            raise ValueError(f"reason applies only to nack, postpone and fail, not to {self.op}")
 
 
 def serialize(payload: Payload) -> bytes | str:

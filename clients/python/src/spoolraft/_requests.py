@@ -249,10 +249,6 @@ class Requests:
         }
         return _repeatable(Request("POST", f"{self._spool}/{s.op}", _read_nothing, headers=headers))
 
-    def postpone(self, delivery: Delivery, delay: float | None, reason: str | None) -> Request[None]:
-        same_headers = self.settle(Settlement(delivery, "nack", delay, reason))
-        return replace(same_headers, path=f"{self._spool}/postpone")
-
     def settle_batch(self, settlements: Sequence[Settlement]) -> Request[Outcomes]:
         return _repeatable(self._lease_batch([encode_settlement(s) for s in settlements]))
 

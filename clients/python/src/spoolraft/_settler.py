@@ -1,19 +1,17 @@
 """Lets a worker's concurrent settlements share requests."""
 
-import contextlib
 import math
 import time
-from collections.abc import Callable, Generator, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 
 from ._batch import Outcomes
 from ._client import Client
 from ._errors import Error, OutcomeUnknown
 from ._lease import ERROR_PAUSE, as_error, failover_within
-from ._messages import Delivery, Json, Settlement
+from ._messages import Json, Settlement
 from ._sharer import Member, Sharer
 from ._steps import Pause, run
-from ._threads import Pool, Task
 from ._transport import Failure, History, Pace, Request, is_retryable
 from ._untraced import untraced
 
@@ -61,7 +59,6 @@ class Settler:
         self._client = client
         self._drain_deadline = drain_deadline
         self._sharer = Sharer("settle", MAX_THREADS)
-        self._postponing = Pool("settle")
 
     def settle(self, settlement: Settlement, wake: Callable[[], None]) -> Iterator[None]:
         """Yields while it waits, and calls `wake` when a response arrives. It raises the error on which it gives up."""
@@ -104,24 +101,6 @@ class Settler:
         self._waiting.setdefault(lane, []).append(attempt)
         return attempt
 
-    def postpone(
-        self, delivery: Delivery, delay: float, reason: str, wake: Callable[[], None]
-    ) -> Generator[None, None, bool]:
-        """Makes one attempt, which no batch can carry, and reports whether it has succeeded."""
-        transport, state = self._client._transport, delivery._state
-
-        @untraced()
-        def send() -> None:
-            pace = Pace(transport, None, failover_within(state.deadline))
-            with contextlib.suppress(Failure), state.settling():
-                run(transport.attempt(self._client._requests.postpone(delivery, delay, reason), pace))
-                state.settled = True
-
-        self._postponing.submit_or_run(task := Task(send, wake))
-        while not task.done:
-            yield
-        return state.settled
-
     def can_wait(self) -> bool:
         """Reports whether there are settlements to send, and all of them are recent."""
         return bool(self._waiting) and time.monotonic() < self._waiting_since + MAX_LINGER
@@ -162,4 +141,3 @@ class Settler:
 
     def close(self) -> None:
         self._sharer.close()
-        self._postponing.close()

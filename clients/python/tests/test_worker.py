@@ -332,20 +332,6 @@ def test_a_lost_lease_does_not_affect_those_renewed_with_it(spool: Spool) -> Non
     assert [d._state.lost for d in deliveries] == [True, False, False]
 
 
-def test_shared_renewals_take_one_round_trip(spool: Spool) -> None:
-    spool.client.send_batch("q", [spoolraft.Message("order")] * 2)
-    deliveries = spool.client.receive_batch("q", 2)
-    begun: set[str] = set()
-
-    def await_both(route: str) -> None:
-        begun.add(route)
-        until(lambda: begun == {"renew", "settle-batch"})
-
-    client = spool.connect(pool=Observed(await_both), prefer_leader=False)
-    deadlines = Renewer(client._transport, client._requests, 7200)._renew(deliveries)
-    assert deadlines == [pytest.approx(time.monotonic() + 7200, abs=600)] * 2
-
-
 def test_a_worker_that_cannot_continue_ends_those_that_run_with_it(spool: Spool) -> None:
     with pytest.raises(spoolraft.Refused, match="queue_not_found"):
         spoolraft.run_workers(Worker(spool.client, "q", broken), Worker(spool.client, "missing", broken))

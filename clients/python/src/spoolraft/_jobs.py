@@ -67,7 +67,7 @@ class Jobs:
         self._fail = fail
         self._around = around
         self._runner = Runner(loop)
-        self._renewer = Renewer(client._transport, client._requests, options.lease)
+        self._renewer = Renewer(client._transport, client._requests, options.lease, self._report_renewal)
         self._settler = Settler(client, shutdown.drain_deadline)
         self._log = Pool("log", limit=1)
         self._woken: queue.SimpleQueue[tuple[Delivery, Steps | None]] = queue.SimpleQueue()
@@ -125,7 +125,7 @@ class Jobs:
     def run(self, receive: Callable[[], None]) -> None:
         """Runs `receive` in a thread. Returns when that has cleared `receiving` and every message is settled."""
         try:
-            start_thread("renew", lambda: self._renewer.run(self._report_renewal))
+            start_thread("renew", self._renewer.run)
             start_thread("receive", receive)
             next_tick = 0.0
             while self.receiving or self._slots.held:

@@ -2,7 +2,6 @@
 
 import contextlib
 import math
-import queue
 import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
@@ -12,7 +11,7 @@ from ._batch import Batch, Item, Outcomes
 from ._errors import Error, OutcomeUnknown
 from ._log import describe
 from ._messages import Delivery
-from ._requests import Requests, lease_remaining
+from ._requests import Requests, keeping_guard, lease_remaining
 from ._state import LEASE_GONE
 from ._steps import TICK, Steps, run
 from ._threads import start_thread
@@ -22,6 +21,8 @@ from ._untraced import untraced
 FAILOVER_AFTER = 2.0  # how long a silent node gets before the next one is tried
 MIN_FAILOVER_AFTER = 0.5  # however short the lease
 ERROR_PAUSE = 1.0  # follows a request that failed in spite of the client's retries
+LONGEST_PAUSE = 4.0  # between renewals, which are how a handler learns of a cancellation or a purge
+BRIEF_PAUSE = 1.0  # before the first renewal of a brief lease, which gives a long job its full lease
 
 
 def failover_within(deadline: float) -> float:
@@ -46,69 +47,105 @@ class Stopwatch:
 
 
 @dataclass
-class _Times:
+class _Renewal:
+    """The next renewal of a lease."""
+
+    delivery: Delivery
+    keeps_guard: bool = True
     earliest: float = 0
     due: float = 0
+    is_failing: bool = False  # the previous one has failed
 
     def wait(self, pause: float) -> None:
         now = time.monotonic()
-        self.earliest, self.due = now + pause / 2, now + pause
+        self.earliest = now + pause / 2
+        self.due = now + pause
+
+    def is_ready(self, now: float) -> bool:
+        state = self.delivery._state
+        return self.earliest <= now and not state.lost and not state.settled
 
 
 class Renewer:
     """Renews leases of one queue in shared requests, and cancels a delivery whose lease is gone.
 
-    A lease is due when a third of its remaining time has passed. Leases that are halfway there are renewed with it, so
-    the number of requests depends on the length of the leases and not on their number.
+    A lease is due when a third of its remaining time has passed, or LONGEST_PAUSE. Leases that are halfway there are
+    renewed with it, so the number of requests does not depend on the number of leases. `on_error` gets the first of a
+    lease's consecutive failures.
     """
 
-    def __init__(self, transport: Transport, requests: Requests, length: float | None) -> None:
+    def __init__(
+        self,
+        transport: Transport,
+        requests: Requests,
+        length: float | None,
+        on_error: Callable[[Delivery, Error], object] = lambda *_: None,
+    ) -> None:
         self.closed = threading.Event()
         self._transport = transport
         self._requests = requests
         self._length = length
-        self._leases: dict[Delivery, _Times] = {}
+        self._on_error = on_error
+        self._leases: dict[Delivery, _Renewal] = {}
 
     def add(self, delivery: Delivery, *, due: bool = False) -> None:
-        times = _Times()
+        state = delivery._state
+        renewal = _Renewal(delivery)
         if not due:
-            times.wait(delivery._state.surely_left / 3)
-        self._leases[delivery] = times
+            renewal.wait(min(state.surely_left / 3, BRIEF_PAUSE if state.brief else LONGEST_PAUSE))
+        self._leases[delivery] = renewal
+
+    def end_guard(self, delivery: Delivery) -> None:
+        """Renews a lease so that its attempt counts. The lease is no longer `guarded` once that has succeeded."""
+        self._leases[delivery] = _Renewal(delivery, keeps_guard=False)
 
     def remove(self, delivery: Delivery) -> None:
         self._leases.pop(delivery, None)
 
     @untraced()
-    def run(self, on_error: Callable[[Delivery, Error], object] = lambda *_: None) -> None:
+    def run(self) -> None:
         """Renews until `closed` is set."""
         while not self.closed.wait(TICK):
-            now = time.monotonic()
-            ready = {
-                d: times
-                for d, times in self._leases.copy().items()
-                if times.earliest <= now and not d._state.lost and not d._state.settled
-            }
-            if not any(times.due <= now for times in ready.values()):
-                continue
-            stopwatch = Stopwatch()
-            for (delivery, times), result in zip(ready.items(), self._renew(list(ready)), strict=True):
-                state = delivery._state
-                if not isinstance(result, Error):
-                    state.deadline, state.age = result, stopwatch.elapsed
-                    times.wait((result - time.monotonic()) / 3)
-                elif delivery in self._leases:
-                    state.note(result)
-                    state.check()
-                    times.wait(min(max((state.deadline - time.monotonic()) / 6, 0.1), ERROR_PAUSE))
-                    if result.kind not in LEASE_GONE:
-                        on_error(delivery, result)
+            self._renew_due(keep_guard=True)
+            self._renew_due(keep_guard=False)
 
-    def _renew(self, deliveries: Sequence[Delivery]) -> list[float | Error]:
-        """Returns the new deadlines.
+    def _renew_due(self, *, keep_guard: bool) -> None:
+        now = time.monotonic()
+        ready = [r for r in self._leases.copy().values() if r.keeps_guard == keep_guard and r.is_ready(now)]
+        if not any(renewal.due <= now for renewal in ready):
+            return
+        stopwatch = Stopwatch()
+        results = self._renew([renewal.delivery for renewal in ready], keep_guard=keep_guard)
+        for renewal, result in zip(ready, results, strict=True):
+            if not isinstance(result, Error):
+                self._note_success(renewal, result, stopwatch.elapsed)
+            elif renewal.delivery in self._leases:
+                self._note_failure(renewal, result)
 
-        The response to a batch does not say how much time remains, so one lease is renewed alone at the same time,
-        and its remaining time stands for all.
-        """
+    def _note_success(self, renewal: _Renewal, deadline: float, age: float) -> None:
+        """A response that tells no deadline leaves the length that is known, so a short lease is still kept."""
+        state = renewal.delivery._state
+        state.deadline = deadline
+        state.age = age
+        if deadline < math.inf:
+            state.full_length = deadline - time.monotonic()
+        if not renewal.keeps_guard:
+            state.guarded = False
+        renewal.keeps_guard = True  # it shares requests with the others again
+        renewal.is_failing = False
+        renewal.wait(min(state.full_length / 3, LONGEST_PAUSE))
+
+    def _note_failure(self, renewal: _Renewal, error: Error) -> None:
+        state = renewal.delivery._state
+        state.note(error)
+        state.check()
+        renewal.wait(min(max((state.deadline - time.monotonic()) / 6, 0.1), ERROR_PAUSE))
+        if error.kind not in LEASE_GONE and not renewal.is_failing:
+            self._on_error(renewal.delivery, error)
+        renewal.is_failing = True
+
+    def _renew(self, deliveries: Sequence[Delivery], *, keep_guard: bool) -> list[float | Error]:
+        """Returns the new deadlines."""
         patience = failover_within(min(d._state.deadline for d in deliveries))
 
         def last_start() -> float:
@@ -118,43 +155,22 @@ class Renewer:
         def pace() -> Pace:
             return Pace(self._transport, last_start, patience)
 
-        def request(part: Sequence[Item]) -> Request[Outcomes]:
-            return self._requests.renew_batch([deliveries[item.index] for item in part], self._length)
+        def with_preference[T](request: Request[T]) -> Request[T]:
+            return keeping_guard(request) if keep_guard else request
 
-        items = [Item(i) for i in range(len(deliveries))]
-        batch_ended: queue.SimpleQueue[float] = queue.SimpleQueue()
+        def batch(part: Sequence[Item]) -> Request[Outcomes]:
+            return with_preference(self._requests.renew_batch([deliveries[item.index] for item in part], self._length))
 
-        @untraced()
-        def renew_batch() -> None:
-            try:
-                run(Batch(self._transport, request, pace).steps(items))
-            except BaseException as e:
-                for item in items:
-                    item.result = as_error(e)
-            batch_ended.put(time.monotonic())
-
-        def remaining(delivery: Delivery) -> float | Error:
-            try:
-                return self._transport.call(self._requests.renew(delivery, self._length), pace()) - time.monotonic()
-            except BaseException as e:
-                return as_error(e)
-
-        if len(items) > 1:
-            try:
-                start_thread("renew", renew_batch)
-            except RuntimeError:  # the system has no threads left
-                renew_batch()
-        left = remaining(deliveries[0])
-        results = [left if isinstance(left, Error) else time.monotonic() + left]
-        renewed_at = batch_ended.get() if len(items) > 1 else 0
-        for delivery, item in zip(deliveries[1:], items[1:], strict=True):
-            if isinstance(item.result, Error):
-                results.append(item.result)
-                continue
-            if isinstance(left, Error) and left.kind in LEASE_GONE:
-                left = remaining(delivery)
-            results.append(left if isinstance(left, Error) else renewed_at + left)
-        return results
+        try:
+            if len(deliveries) == 1:
+                return [
+                    self._transport.call(with_preference(self._requests.renew(deliveries[0], self._length)), pace())
+                ]
+            items = [Item(i) for i in range(len(deliveries))]
+            run(Batch(self._transport, batch, pace).steps(items))
+        except BaseException as e:
+            return [as_error(e)] * len(deliveries)
+        return [item.result if isinstance(item.result, Error) else item.result["deadline"] for item in items]
 
 
 class Receive:

@@ -37,6 +37,7 @@ Page = tuple[list[Json], str | None]  # the items, and the cursor of the next pa
 MAX_ATTRIBUTES_HEADER = 2048
 MAX_PAGE = 1000
 JSON_HEADERS = {"Content-Type": "application/json"}
+GUARD = "guard-last-attempt"
 
 
 def attributes_header(m: Message) -> str | None:
@@ -222,6 +223,9 @@ class Requests:
         lease: float | None = None,
         per_group: int = 1,
         ahead: int = 0,
+        *,
+        brief: bool = False,
+        guard: bool = False,
     ) -> Request[list[Delivery]]:
         """Always receives a batch, because headers cannot carry large attributes."""
         query = {
@@ -232,8 +236,11 @@ class Requests:
             "receiveKey": key,
         }
         path = f"{self._queue(queue)}/recv-batch"
-        headers = {"Prefer": "wait-for-rate-limit", "Spoolraft-Ahead": ahead or None}
-        return Request("POST", path, _read_deliveries, query, headers, wait=wait, final_kind="rate_limited")
+        preferences = {"wait-for-rate-limit": True, "brief-lease": brief, GUARD: guard}
+        prefer = ", ".join(name for name, is_wanted in preferences.items() if is_wanted)
+        headers = {"Prefer": prefer, "Spoolraft-Ahead": ahead or None}
+        read = partial(_read_deliveries, brief=brief)
+        return Request("POST", path, read, query, headers, wait=wait, final_kind="rate_limited")
 
     def leases_of(self, receive: Request[list[Delivery]]) -> Request[list[Delivery]]:
         """Repeats a receive without its payloads."""
@@ -250,17 +257,18 @@ class Requests:
         return _repeatable(Request("POST", f"{self._spool}/{s.op}", _read_nothing, headers=headers))
 
     def settle_batch(self, settlements: Sequence[Settlement]) -> Request[Outcomes]:
-        return _repeatable(self._lease_batch([encode_settlement(s) for s in settlements]))
+        return _repeatable(self._lease_batch([encode_settlement(s) for s in settlements], read_outcomes))
 
     def renew_batch(self, deliveries: Sequence[Delivery], lease: float | None) -> Request[Outcomes]:
+        """Each outcome has the lease's new `deadline` on the monotonic clock."""
         renewal = without_none({"op": "renew", "leaseSeconds": whole_seconds(lease)})
-        return self._lease_batch([{"lease": d.lease, **renewal} for d in deliveries])
+        return self._lease_batch([{"lease": d.lease, **renewal} for d in deliveries], _read_renewals)
 
-    def _lease_batch(self, items: Sequence[Json]) -> Request[Outcomes]:
+    def _lease_batch(self, items: Sequence[Json], read: Callable[..., Outcomes]) -> Request[Outcomes]:
         return Request(
             "POST",
             f"{self._spool}/settle-batch",
-            lambda response: read_outcomes(response, len(items), repeatable=True),
+            lambda response: read(response, len(items), repeatable=True),
             headers=JSON_HEADERS,
             body=_encode({"items": items}),
         )
@@ -289,6 +297,11 @@ def _resource(method: str, path: str, settings: Json | None) -> Request[Json]:
 
 def _repeatable[T](request: Request[T]) -> Request[T]:
     return replace(request, query={"repeatable": "true"})
+
+
+def keeping_guard[T](renewal: Request[T]) -> Request[T]:
+    """Any other renewal ends the guard of a last attempt."""
+    return replace(renewal, headers={**renewal.headers, "Prefer": GUARD})
 
 
 def _read_nothing(response: Response) -> None:
@@ -381,15 +394,30 @@ def _read_inspected(response: Response) -> Inspected:
     )
 
 
-def _read_deliveries(response: Response) -> list[Delivery]:
+def _read_deliveries(response: Response, *, brief: bool) -> list[Delivery]:
     if response.status == 204:
         return []
     backoff = response.headers.get("Spooler-Retry-Backoff") == "true"
+    guarded = response.headers.get("Spoolraft-Guarded") == "true"
+    full_length = math.inf if brief else lease_remaining(response.headers)
     deadline = _lease_deadline(response)
-    return [
-        decode_delivery(item, LeaseState(deadline if "leaseExpiresAt" in item else math.inf, backoff))
-        for item in response.json()["items"]
-    ]
+
+    def state_of(item: Json) -> LeaseState:
+        return LeaseState(deadline if "leaseExpiresAt" in item else math.inf, backoff, full_length, brief, guarded)
+
+    return [decode_delivery(item, state_of(item)) for item in response.json()["items"]]
+
+
+def _read_renewals(response: Response, count: int, *, repeatable: bool) -> Outcomes:
+    """The remaining time is that of the first lease that expires, and the others differ from it as their ends do."""
+    outcomes = read_outcomes(response, count, repeatable=repeatable)
+    renewed = [outcome for outcome in outcomes if not isinstance(outcome, Failure)]
+    ends = [parse_optional_time(outcome.get("leaseExpiresAt")) for outcome in renewed]
+    first_end = next(filter(None, ends), None)
+    first_deadline = _lease_deadline(response)
+    for outcome, end in zip(renewed, ends, strict=True):
+        outcome["deadline"] = first_deadline + (end - first_end).total_seconds() if end and first_end else math.inf
+    return outcomes
 
 
 def _lease_deadline(response: Response) -> float:

@@ -135,6 +135,21 @@ class Observed(urllib3.PoolManager):
         return super().urlopen(method, url, redirect, **options)
 
 
+class Preferences(urllib3.PoolManager):
+    """A connection pool that records the last segment of each request's path, with the request's preferences."""
+
+    def __init__(self) -> None:
+        super().__init__(maxsize=100)
+        self.seen: list[tuple[str, str]] = []
+
+    def urlopen(self, method: str, url: str, redirect: bool = True, **options: Any) -> urllib3.BaseHTTPResponse:
+        self.seen.append((url.partition("?")[0].rpartition("/")[2], options["headers"].get("Prefer", "")))
+        return super().urlopen(method, url, redirect, **options)
+
+    def of(self, *routes: str) -> list[str]:
+        return [preferences for route, preferences in self.seen if route in routes]
+
+
 CALL = "Spoolraft-Call"
 
 

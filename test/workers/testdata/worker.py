@@ -28,6 +28,8 @@ def handle(delivery: spoolraft.Delivery) -> None:
             patient.ack_and_publish(delivery, "events", spoolraft.Message(delivery.payload))
         case "busy":
             patient.postpone(delivery, delay=3600, reason="the service is busy")
+        case "later" if not os.path.exists("go"):
+            raise spoolraft.NotNow(3, "the service is busy")
         case "import":
             with open("batch.json") as file:
                 patient.send_batch("next", [spoolraft.Message(**item) for item in json.load(file)["items"]])

@@ -6,7 +6,7 @@ retried only if it certainly had no effect. Every error says what became of the 
 
 from ._async_client import AsyncClient
 from ._client import Client
-from ._errors import BatchError, Cancelled, Error, OutcomeUnknown, Permanent, Refused, Unavailable
+from ._errors import BatchError, Cancelled, Error, NotNow, OutcomeUnknown, Permanent, Refused, Unavailable
 from ._messages import Cancellation, Delivery, Inspected, Message, Sent, Settlement
 from ._middleware import Middleware, Sending
 from ._worker import Worker, run_workers
@@ -24,6 +24,7 @@ __all__ = [
     "Inspected",
     "Message",
     "Middleware",
+    "NotNow",
     "OutcomeUnknown",
     "Permanent",
     "Refused",

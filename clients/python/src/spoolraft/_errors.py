@@ -1,9 +1,12 @@
 """Exceptions. The class of a failed request's error says what became of the change."""
 
+import math
 from collections.abc import Mapping, Sequence
 from typing import Any
 
 from ._sent import Sent
+
+LONGEST_DELAY = 7 * 24 * 3600  # that the server accepts
 
 
 class Error(Exception):
@@ -52,6 +55,32 @@ class BatchError(Error):
 
 class Permanent(Exception):
     """Raise this in a handler to fail its message without further retries."""
+
+
+class NotNow(Exception):
+    """Raise this in a handler to postpone its message for `delay` seconds, and to pause the worker for as long.
+
+    The message uses no retry, and stores `reason`.
+    """
+
+    _delay = 1  # for a subclass that skips the constructor
+    reason = ""
+
+    def __init__(self, delay: float, reason: str = "") -> None:
+        super().__init__(delay, reason)
+        try:
+            self._delay = math.ceil(min(delay, LONGEST_DELAY)) if delay > 0 else 1
+        except TypeError:
+            raise TypeError(f"delay must be a number of seconds, not {type(delay).__name__}") from None
+        self.reason = reason
+
+    @property
+    def delay(self) -> int:
+        """The delay in whole seconds, from one second to one week."""
+        return self._delay
+
+    def __str__(self) -> str:
+        return str(self.reason)
 
 
 class Cancelled(BaseException):

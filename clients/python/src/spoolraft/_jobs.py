@@ -6,6 +6,8 @@ when it is woken, and all of them once per TICK. That thread makes no request an
 
 import asyncio
 import functools
+import logging
+import math
 import queue
 import random
 import time
@@ -14,10 +16,12 @@ from contextlib import ExitStack
 from dataclasses import dataclass, replace
 
 from ._client import Client
-from ._errors import Cancelled, Error, Permanent
+from ._errors import LONGEST_DELAY, Cancelled, Error, NotNow, Permanent
+from ._gate import LONGEST_RUN, process_gate
 from ._lease import Renewer
 from ._log import describe, warn
 from ._messages import Delivery, Settlement, check_seconds
+from ._respite import Respite
 from ._runner import Call, Runner, is_async
 from ._settler import Settler
 from ._shutdown import Shutdown
@@ -33,13 +37,14 @@ GATHER = 0.005  # how long results accumulate while the handlers have more to do
 FULL_PAUSE = 0.2  # how long a message whose successor found no room keeps its slot, which slows futile calls
 FULL_DELAY = 2  # how long it then waits in its queue
 LONGEST_BACKOFF = 300
-LONGEST_DELAY = 7 * 24 * 3600  # that the server accepts
+LONG_JOB = 300.0  # how long a handler whose lease never expires runs before it is logged
 
 Steps = Iterator[None]
 
 
 @dataclass(frozen=True)
 class Options:
+    queue: str
     handler: Callable[[Delivery], object]
     timeout: float
     lease: float | None
@@ -60,6 +65,8 @@ class Jobs:
         around: Callable[[Delivery], ExitStack],
     ) -> None:
         self.receiving = True
+        self.respite = Respite()
+        self._gate = process_gate()
         self._options = options
         self._slots = slots
         self._is_async = is_async(options.handler)
@@ -84,27 +91,77 @@ class Jobs:
         for delivery in self._slots.add(deliveries, at_once):
             self._start_handler(delivery)
 
+    @property
+    def takes_work(self) -> bool:
+        return not self._shutdown.begun and not self.respite.lasts
+
+    def _may_start(self, delivery: Delivery) -> bool:
+        return self.takes_work and not delivery._state.lost
+
     def _start_handler(self, delivery: Delivery) -> None:
-        handling, started_at = None, time.monotonic()
-        if not self._shutdown.begun and not delivery._state.lost:
-            handle = functools.partial(self._handle, delivery)
-            on_done = functools.partial(self._on_return, delivery)
-            around = functools.partial(self._around, delivery)
-            try:
-                handling = self._runner.start(handle, on_done, around, on_loop=self._is_async)
-            except Exception as e:  # the system has no threads or memory left, which is not the message's fault
-                self._fail(e)
-        self._woken.put((delivery, self._process(delivery, handling, started_at)))
+        if delivery._state.guarded:
+            steps = self._start_alone(delivery)
+        elif self._may_start(delivery) and self._gate.try_enter(delivery):
+            steps = self._call_handler(delivery)
+        else:
+            steps = self._start_when_open(delivery)
+        self._woken.put((delivery, steps))
+
+    def _start_when_open(self, delivery: Delivery) -> Steps:
+        if (yield from self._await_start(delivery, lambda: self._gate.try_enter(delivery))):
+            yield from self._call_handler(delivery)
+        else:
+            yield from self._give_back(delivery)
+
+    def _start_alone(self, delivery: Delivery) -> Steps:
+        """A guarded attempt begins to count only once no other handler of the process can crash it."""
+        self._gate.line_up(delivery)
+        if (yield from self._await_start(delivery, lambda: self._gate.is_alone(delivery))):
+            self._renewer.end_guard(delivery)
+            if (yield from self._await_start(delivery, lambda: not delivery._state.guarded)):
+                self._gate.enter(delivery)
+                yield from self._call_handler(delivery)
+                return
+        yield from self._give_back(delivery)
+
+    def _await_start(self, delivery: Delivery, is_ready: Callable[[], bool]) -> Generator[None, None, bool]:
+        """Reports whether a message became ready while it could still be started."""
+        while self._may_start(delivery):
+            if is_ready():
+                return True
+            yield
+            delivery._state.check()
+        return False
+
+    def _call_handler(self, delivery: Delivery) -> Steps:
+        """Calls the handler now for a message that has entered the gate, and returns the steps that follow."""
+        started_at = time.monotonic()
+        handle = functools.partial(self._handle, delivery)
+        on_done = functools.partial(self._on_return, delivery)
+        around = functools.partial(self._around, delivery)
+        try:
+            handling = self._runner.start(handle, on_done, around, on_loop=self._is_async)
+        except Exception as e:  # the system has no threads or memory left, which is not the message's fault
+            self._gate.leave(delivery)
+            self._fail(e)
+            return self._give_back(delivery)
+        return self._process(delivery, handling, started_at)
 
     def _on_return(self, delivery: Delivery, handling: Call) -> None:
         """Runs where the handler did, so that a thread or an event loop goes on to the next job without a switch."""
         if handling.succeeded:
-            self._pass_on_handler(delivery, handling.started_at)
+            self._pass_on_handler(delivery, time.monotonic() - handling.started_at)
+        elif isinstance(handling.error, NotNow):
+            self._pause(handling.error)
         self._woken.put((delivery, None))
 
-    def _pass_on_handler(self, delivery: Delivery, started_at: float) -> None:
-        was_running = self._slots.finish(delivery, time.monotonic() - started_at)
-        if was_running and not self._shutdown.begun and (successor := self._slots.start()):
+    def _pause(self, cause: NotNow) -> None:
+        if self.respite.extend(cause.delay):
+            self._report(f"the worker pauses for {cause.delay}s: {describe(cause)}", logging.INFO)
+
+    def _pass_on_handler(self, delivery: Delivery, took: float | None) -> None:
+        was_running = self._slots.finish(delivery, took)
+        if was_running and self.takes_work and (successor := self._slots.start()):
             self._start_handler(successor)
 
     def _await_confirmation(self, delivery: Delivery) -> None:
@@ -145,6 +202,9 @@ class Jobs:
                 if not self._lingers():
                     self._settler.flush()
         finally:
+            for delivery in self._steps:  # an error of this worker must not hold up the others
+                self._gate.leave(delivery)
+                self._gate.end_turn(delivery)
             self._renewer.closed.set()
             self._settler.close()
             self._log.close()
@@ -159,8 +219,8 @@ class Jobs:
         return bool(self._newest) and self._settler.can_wait()
 
     def _return_buffer(self) -> None:
-        for delivery in self._slots.give_up(now=self._shutdown.begun):
-            self._resume(delivery, self._process(delivery, None, time.monotonic()))
+        for delivery in self._slots.give_up(now=not self.takes_work):
+            self._resume(delivery, self._give_back(delivery))
 
     def _resume_all(self) -> None:
         for delivery in list(self._steps):
@@ -175,23 +235,30 @@ class Jobs:
     def _waker(self, delivery: Delivery) -> Callable[[], None]:
         return functools.partial(self._woken.put, (delivery, None))
 
-    def _process(self, delivery: Delivery, handling: Call | None, started_at: float) -> Steps:
-        if handling:
-            error, reason = yield from self._await_handler(delivery, handling)
-            if time.monotonic() < started_at + QUICK:
-                self._newest.discard(delivery)
-            else:
-                self._newest = set()
-            yield from self._conclude(delivery, error, reason)
-            if error is not None:  # afterwards, so that a log that blocks cannot hold the message
-                yield from self._warn(delivery, f"processing failed: {reason}", error)
-        elif delivery._state.lost:
-            advice = "unless the process was frozen, use a longer lease"
+    def _process(self, delivery: Delivery, handling: Call, started_at: float) -> Steps:
+        error, reason = yield from self._await_handler(delivery, handling)
+        self._gate.leave(delivery)
+        if time.monotonic() < started_at + QUICK:
+            self._newest.discard(delivery)
+        else:
+            self._newest = set()
+        yield from self._conclude(delivery, error, reason)
+        self._let_go(delivery)
+        has_failed = error is not None and not isinstance(error, NotNow)
+        if has_failed:  # afterwards, so that a log that blocks cannot hold the message
+            yield from self._warn(delivery, f"processing failed: {reason}", error)
+        self._pass_on_handler(delivery, time.monotonic() - started_at)
+        self._slots.remove()
+
+    def _give_back(self, delivery: Delivery) -> Steps:
+        """Ends a message that has not been started."""
+        if delivery._state.lost:
+            self._let_go(delivery)
+            advice = "unless it was cancelled or the process was frozen, use a longer lease"
             yield from self._warn(delivery, f"its lease ended before it could be started; {advice}")
         else:
             yield from self._settle(Settlement(delivery, "release"))
-        self._renewer.remove(delivery)
-        self._pass_on_handler(delivery, started_at)
+        self._pass_on_handler(delivery, None)
         self._slots.remove()
 
     def _await_handler(
@@ -199,9 +266,16 @@ class Jobs:
     ) -> Generator[None, None, tuple[BaseException | None, str]]:
         """Cancels the handler if necessary, and abandons it if it ignores that. Returns its error and the reason."""
         timeout_at, state = handling.started_at + self._options.timeout, delivery._state
+        logged_after = 0.0
         while not handling.done:
             state.check()
             now, end = time.monotonic(), min(timeout_at, self._shutdown.drain_deadline())
+            running_for = now - handling.started_at
+            if running_for > max(self._usual_limit(delivery), 2 * logged_after):
+                logged_after = running_for
+                self._report(f"the handler of message {delivery.id} has been running for {running_for:.0f}s")
+            if running_for > LONGEST_RUN:
+                self._gate.end_turn(delivery)
             if now >= end:
                 state.cancel("timeout" if end == timeout_at else "shutdown")
             if state.cancel_reason:
@@ -219,6 +293,11 @@ class Jobs:
             return timeout, describe(timeout)
         return error, reason
 
+    def _usual_limit(self, delivery: Delivery) -> float:
+        """Returns how long a handler runs before it is logged."""
+        full_lease = self._options.lease or delivery._state.full_length
+        return full_lease if full_lease < math.inf else LONG_JOB
+
     def _conclude(self, delivery: Delivery, error: BaseException | None, reason: str) -> Steps:
         if delivery._state.settled:
             return
@@ -228,6 +307,8 @@ class Jobs:
             yield from self._warn(delivery, "the lease was lost, so it may be delivered again")
         elif isinstance(error, Permanent):
             yield from self._settle(Settlement(delivery, "fail", reason=reason))
+        elif isinstance(error, NotNow):
+            yield from self._settle(Settlement(delivery, "postpone", error.delay, reason))
         elif time.monotonic() >= self._shutdown.drain_deadline() or (
             self._shutdown.begun and isinstance(error, asyncio.CancelledError)  # asyncio.run ends by cancelling tasks
         ):
@@ -243,9 +324,14 @@ class Jobs:
             yield from self._settler.settle(settlement, self._waker(delivery))
         except Error as e:
             failure = e
-        self._renewer.remove(delivery)
+        self._let_go(delivery)
         if failure:
             yield from self._warn(delivery, f"the {settlement.op} failed, so it may be delivered again: {failure}")
+
+    def _let_go(self, delivery: Delivery) -> None:
+        """Follows a settlement that is stored or given up."""
+        self._renewer.remove(delivery)
+        self._gate.end_turn(delivery)
 
     def _postpone(self, delivery: Delivery, reason: str) -> Steps:
         """Returns a message without counting a retry, because its successor found no room."""
@@ -288,10 +374,13 @@ class Jobs:
 
     def _warn(self, delivery: Delivery, text: str, error: BaseException | None = None) -> Steps:
         """The message keeps its slot meanwhile, so a log that blocks does not collect errors without limit."""
-        logging = Task(lambda: warn("message %s: %s", delivery.id, text, error=error), self._waker(delivery))
-        self._log.submit_or_run(logging)
-        while not logging.done:
+        writing = Task(lambda: warn("message %s: %s", delivery.id, text, error=error), self._waker(delivery))
+        self._log.submit_or_run(writing)
+        while not writing.done:
             yield
+
+    def _report(self, text: str, level: int = logging.WARNING) -> None:
+        self._log.submit_or_run(Task(lambda: warn("queue %s: %s", self._options.queue, text, level=level)))
 
     def _report_renewal(self, delivery: Delivery, e: Error) -> None:
         self._log.submit_or_run(Task(lambda: warn("message %s: the lease could not be renewed: %s", delivery.id, e)))

@@ -3,7 +3,7 @@
 import contextlib
 import logging
 
-from ._errors import Permanent
+from ._errors import NotNow, Permanent
 
 _log = logging.getLogger("spoolraft")
 
@@ -20,6 +20,6 @@ def describe(error: BaseException) -> str:
         text = str(error)
     except BaseException:
         text = ""
-    if isinstance(error, Permanent) and text:
+    if isinstance(error, (Permanent, NotNow)) and text:
         return text
     return f"{type(error).__name__}: {text}" if text else type(error).__name__

@@ -64,7 +64,7 @@ class Call(Task):
         self._report = on_done
         self.started_at = time.monotonic()
         self.result: object = None
-        self._error: BaseException | None = None
+        self.error: BaseException | None = None
         self._reason = ""
         self._runner = runner
         self._around = around
@@ -97,7 +97,7 @@ class Call(Task):
         self._around = lambda: rest
 
     def _failed(self, error: BaseException) -> None:
-        self.result, self._error, self._reason = None, error, describe(error)
+        self.result, self.error, self._reason = None, error, describe(error)
 
     def finish(self) -> None:
         result = self.result
@@ -113,7 +113,7 @@ class Call(Task):
 
     @property
     def succeeded(self) -> bool:
-        return self.done and self._error is None
+        return self.done and self.error is None
 
     def run_on_loop(self, function: Callable[[], object]) -> None:
         loop = self._runner.loop
@@ -137,7 +137,7 @@ class Call(Task):
     def outcome(self, if_unfinished: str) -> tuple[BaseException | None, str]:
         """Returns the error and its failure reason. It abandons an unfinished call along with its thread."""
         if self.done:
-            return self._error, self._reason
+            return self.error, self._reason
         self.abandoned, error = True, RuntimeError(if_unfinished)
         return error, describe(error)
 

@@ -11,6 +11,7 @@ from ._sharer import MAX_ITEMS
 HORIZON = 0.05  # a worker fetches ahead what its handlers usually finish in this time
 START_WITHIN = 0.25  # a message that has waited longer for a handler goes back to its queue
 SMOOTHING = 1 / 16  # the weight of the latest job in the usual time
+FAST = 1.0  # a worker whose usual time is shorter asks for brief leases
 
 
 class Slots[J]:
@@ -63,15 +64,16 @@ class Slots[J]:
             self._signal_room()
             return job
 
-    def finish(self, job: J, took: float) -> bool:
-        """Frees the handler of a job, and reports whether it still had one."""
+    def finish(self, job: J, took: float | None) -> bool:
+        """Frees the handler of a job, and reports whether it still had one. `took` is None if the job never ran."""
         with self._lock:
             if job not in self._running:
                 return False
             self._running.remove(job)
-            usual = took if self._usual is None else self._usual + SMOOTHING * (took - self._usual)
-            self._usual = usual
-            self._ahead = min(self._ahead + 1, self._count * int(HORIZON / max(usual, 1e-9)), self._max_ahead)
+            if took is not None:
+                usual = took if self._usual is None else self._usual + SMOOTHING * (took - self._usual)
+                self._usual = usual
+                self._ahead = min(self._ahead + 1, self._count * int(HORIZON / max(usual, 1e-9)), self._max_ahead)
             self._signal_room()
             return True
 
@@ -96,6 +98,10 @@ class Slots[J]:
     @property
     def has_buffered(self) -> bool:
         return bool(self._buffer)
+
+    @property
+    def is_fast(self) -> bool:
+        return self._usual is not None and self._usual < FAST
 
     @property
     def _free(self) -> int:

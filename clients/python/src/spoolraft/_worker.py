@@ -28,7 +28,7 @@ from ._signals import Stoppable, handling_stop_signals, running
 from ._slots import Slots
 from ._steps import TICK, run
 from ._threads import start_thread
-from ._transport import History, Pace
+from ._transport import History, Pace, Request
 from ._untraced import untraced
 
 LONGEST_LEASE = 365 * 24 * 3600
@@ -43,13 +43,14 @@ class Worker:
     """Passes each message of a queue to a handler, up to `concurrency` at a time, and renews its lease meanwhile.
 
     A plain handler runs in reused threads, and an `async def` handler on one lasting event loop. A handler that returns
-    acks its message, and one that raises Permanent fails it. Any other exception nacks it: the message is retried after
-    a backoff while it has retries left. The exception's text is stored as the failure reason. Delivery is at least
-    once, so the handler must be idempotent. All times are in seconds.
+    acks its message, one that raises Permanent fails it, and one that raises NotNow postpones it and pauses the worker.
+    Any other exception nacks it: the message is retried after a backoff while it has retries left. The exception's text
+    is stored as the reason. Delivery is at least once, so the handler must be idempotent. All times are in seconds.
 
     `timeout` limits one call of the handler, and a call that exceeds it uses a retry. `drain_timeout` is how long
-    handlers may continue at shutdown. `lease` replaces the queue's lease timeout, which is how long the messages of a
-    crashed worker wait. `backoff` returns the delay before a retry, given the delivery and the exception.
+    handlers may continue at shutdown. `lease` replaces the queue's lease timeout, and the brief leases with which a
+    fast worker's messages return soon after a crash. `backoff` returns the delay before a retry, given the delivery and
+    the exception.
 
     Unless `prefetch` is false, a worker with a quick handler also leases the messages that it will start in a moment.
     """
@@ -81,7 +82,8 @@ class Worker:
         self._client: Client = client.sync if isinstance(client, AsyncClient) else client
         self._queue = queue
         self._slots: Slots[Delivery] = Slots(operator.index(concurrency), prefetch=prefetch)
-        self._options = Options(handler, float(timeout or math.inf), lease and min(lease, LONGEST_LEASE), backoff)
+        lease = lease and min(lease, LONGEST_LEASE)
+        self._options = Options(queue, handler, float(timeout or math.inf), lease, backoff)
         self._shutdown = Shutdown(float(drain_timeout))
         self._batch = BatchLimit(1, 1, MAX_ITEMS, DOWNLOAD_TARGET)  # the first message shows what the link can carry
         self._has_received = False  # a receive has succeeded, even without a message
@@ -167,21 +169,22 @@ class Worker:
         try:
             while not self._shutdown.begun:
                 at_once, ahead = self._slots.await_room(self._batch.size)
-                if deliveries := self._next(at_once, ahead):
+                if deliveries := self._next(jobs, at_once, ahead):
                     jobs.start(deliveries, at_once)
                 del deliveries  # a waiting worker must not keep payloads in memory
+                self._shutdown.pause(jobs.respite.left)
         except BaseException as e:
             self._fail(e)
         finally:
             jobs.receiving = False
 
-    def _next(self, count: int, ahead: int) -> list[Delivery]:
-        """Polls with one receive key until it gets messages, the key is spent or the shutdown begins."""
+    def _next(self, jobs: Jobs, count: int, ahead: int) -> list[Delivery]:
+        """Polls with one receive key until it gets messages, the key is spent, or a pause or the shutdown begins."""
         client, shutdown, key, history = self._client, self._shutdown, secrets.token_hex(16), History()
-        request = client._requests.receive(self._queue, key, count, POLL_WAIT, self._options.lease, ahead=ahead)
         failed: Pace | None = None
         rejections = 0
-        while not shutdown.begun:
+        while jobs.takes_work:
+            request = self._receive_request(key, count, ahead)
             receive, pace = Receive(client._transport, client._requests, request), self._receive_pace(failed)
             began = time.monotonic()
             try:
@@ -219,6 +222,12 @@ class Worker:
             except BaseException as e:
                 warn("queue %s: messages may stay leased until their leases expire: %s", self._queue, describe(e))
         return []
+
+    def _receive_request(self, key: str, count: int, ahead: int) -> Request[list[Delivery]]:
+        lease = self._options.lease
+        brief = lease is None and self._slots.is_fast
+        requests = self._client._requests
+        return requests.receive(self._queue, key, count, POLL_WAIT, lease, ahead=ahead, brief=brief, guard=True)
 
     def _receive_pace(self, failed: Pace | None) -> Pace:
         """If no node has ever responded, the address may be wrong, so the first failure is logged early."""

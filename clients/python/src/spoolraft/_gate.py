@@ -1,0 +1,65 @@
+"""Lets a guarded last attempt run alone in its process, so that no other job can crash it."""
+
+import math
+import threading
+import time
+
+from ._messages import Delivery
+from ._process import per_process
+
+LONGEST_WAIT = 60.0  # of a guarded message for the running handlers, from the beginning of its turn
+LONGEST_RUN = 60.0  # of a guarded message's handler, before the others may start beside it
+
+
+class Gate:
+    """All workers of a process share one gate. Any thread may call the methods, and none of them waits.
+
+    An ordinary message runs from `try_enter` to `leave`. A guarded one closes the gate by `line_up`, waits until it
+    `is_alone`, runs from `enter` to `leave`, and opens the gate by `end_turn` unless another is in line.
+    """
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._running: set[Delivery] = set()
+        self._line: list[Delivery] = []  # the first has its turn
+        self._turn_began_at = -math.inf
+
+    def try_enter(self, delivery: Delivery) -> bool:
+        """Counts a handler as running if the gate is open, and reports whether it is."""
+        with self._lock:
+            if self._line:
+                return False
+            self._running.add(delivery)
+            return True
+
+    def enter(self, delivery: Delivery) -> None:
+        with self._lock:
+            self._running.add(delivery)
+
+    def leave(self, delivery: Delivery) -> None:
+        with self._lock:
+            self._running.discard(delivery)
+
+    def line_up(self, delivery: Delivery) -> None:
+        with self._lock:
+            if not self._line:
+                self._turn_began_at = time.monotonic()
+            self._line.append(delivery)
+
+    def is_alone(self, delivery: Delivery) -> bool:
+        """Reports whether a message in line has its turn, and no handler remains that it should wait for."""
+        with self._lock:
+            has_waited_enough = time.monotonic() >= self._turn_began_at + LONGEST_WAIT
+            return self._line[0] is delivery and (not self._running or has_waited_enough)
+
+    def end_turn(self, delivery: Delivery) -> None:
+        """Takes a message out of the line, if it is there. Only the thread that has lined it up may do that."""
+        if delivery not in self._line:
+            return
+        with self._lock:
+            if self._line[0] is delivery:
+                self._turn_began_at = time.monotonic()
+            self._line.remove(delivery)
+
+
+process_gate = per_process(Gate)

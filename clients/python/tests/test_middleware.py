@@ -13,7 +13,7 @@ from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
 
-from spoolraft import Delivery, Message, Middleware, Permanent, Refused, Sending, Worker, otel
+from spoolraft import Delivery, Message, Middleware, NotNow, Permanent, Refused, Sending, Worker, otel
 
 
 @pytest.fixture
@@ -102,6 +102,16 @@ def test_a_span_names_what_has_failed_the_attempt(spool: Spool, spans: InMemoryS
     worker.run()
     until(spans.get_finished_spans)
     assert spans.get_finished_spans()[0].attributes["error.type"] == error
+
+
+def test_a_postponement_does_not_fail_its_span(spool: Spool, spans: InMemorySpanExporter) -> None:
+    def handle(_: Delivery) -> None:
+        raise NotNow(3600)
+
+    spool.client = spool.connect(middleware=[otel.Tracing()])
+    run_once(spool, handle)
+    [span] = (span for span in spans.get_finished_spans() if span.name == "process q")
+    assert span.status.is_ok and "error.type" not in span.attributes and not span.events
 
 
 def test_middleware_cannot_hide_an_outcome(spool: Spool) -> None:

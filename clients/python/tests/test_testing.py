@@ -99,6 +99,15 @@ def test_failures(own: Spool) -> None:
         own.drain("q", print)
 
 
+def test_a_postponed_message_stays_and_is_no_failure(own: Spool) -> None:
+    def busy(delivery: Delivery) -> None:
+        raise spoolraft.NotNow(3600, "busy") if delivery.retries else ConnectionError
+
+    own.client.send("q", "a")
+    assert [type(a.error) for a in own.drain("q", busy)] == [ConnectionError, spoolraft.NotNow]
+    assert [(m.state, m.retries, m.reason) for m in own.sent("q")] == [("delayed", 1, "busy")]
+
+
 def test_twice_repeats_a_handler_that_settles(own: Spool) -> None:
     def forward(delivery: Delivery) -> None:
         own.client.ack_and_send(delivery, "next", Message(secrets.token_hex(), dedup_key="one"))

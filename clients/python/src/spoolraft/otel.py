@@ -11,7 +11,7 @@ try:
 except ImportError as e:
     raise ImportError("Tracing needs OpenTelemetry's API. Run: pip install opentelemetry-api") from e
 
-from ._errors import Error, Permanent
+from ._errors import Error, NotNow, Permanent
 from ._log import describe
 from ._messages import Delivery, Sent
 from ._middleware import Middleware, Sending
@@ -90,6 +90,8 @@ def _as_current(span: trace.Span) -> Iterator[trace.Span]:
     with trace.use_span(span, end_on_exit=True, record_exception=False, set_status_on_exception=False):
         try:
             yield span
+        except NotNow:  # a postponement is no failure
+            raise
         except BaseException as e:  # OpenTelemetry itself would not record a cancellation
             span.set_attribute("error.type", _error_type(e))
             span.set_status(trace.StatusCode.ERROR, describe(e))

@@ -10,12 +10,12 @@ import warnings
 from collections import Counter
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
-from typing import Any
+from typing import Any, TypeGuard
 from unittest import mock
 
 from . import _django
 from ._client import Client
-from ._errors import Error, Permanent
+from ._errors import Error, NotNow, Permanent
 from ._log import describe
 from ._messages import Delivery, Json
 from ._runner import NO_GENERATORS
@@ -32,7 +32,7 @@ _MAX_POLLS = 12_000  # a count, because the test may have frozen the clock
 
 @dataclass
 class Attempt:
-    """One call of a handler. `error` is None if it succeeded."""
+    """One call of a handler. `error` is None if it succeeded, and a NotNow if it postponed its message."""
 
     delivery: Delivery
     error: BaseException | None = None
@@ -107,9 +107,9 @@ class Spool:
     ) -> list[Attempt]:
         """Calls a handler in this thread until the queue has nothing to deliver, and returns the calls.
 
-        The handler's results mean what they do in a Worker, but retries have no backoff. Delayed messages stay. If a
-        message fails for good, its first error is raised, unless `allow_failures` is set. `twice` repeats each
-        successful call, as if its ack had been lost.
+        The handler's results mean what they do in a Worker, but retries have no backoff, and NotNow pauses nothing.
+        Delayed and postponed messages stay. If a message fails for good, its first error is raised, unless
+        `allow_failures` is set. `twice` repeats each successful call, as if its ack had been lost.
         """
         attempts = []
         for attempt in self._attempts(queue, twice):
@@ -204,6 +204,8 @@ class Spool:
             self.client.ack(attempt.delivery)
         elif isinstance(attempt.error, Permanent):
             self.client.fail(attempt.delivery, reason=describe(attempt.error))
+        elif isinstance(attempt.error, NotNow):
+            self.client.postpone(attempt.delivery, reason=describe(attempt.error), delay=attempt.error.delay)
         else:
             self.client.nack(attempt.delivery, reason=describe(attempt.error), delay=0)
 
@@ -254,9 +256,13 @@ async def _finish(result: object, attempt: Attempt) -> None:
 
 
 def _without_failures(attempts: list[Attempt]) -> list[Attempt]:
-    """Raises the first error of a message that never succeeded, because later errors often only follow from it."""
+    """Raises the first error of a message that failed in the end, because later errors often only follow from it."""
     latest = {attempt.delivery.id: attempt.error for attempt in attempts}
     for attempt in attempts:
-        if attempt.error is not None and latest[attempt.delivery.id] is not None:
+        if _is_failure(attempt.error) and _is_failure(latest[attempt.delivery.id]):
             raise attempt.error
     return attempts
+
+
+def _is_failure(error: BaseException | None) -> TypeGuard[BaseException]:
+    return error is not None and not isinstance(error, NotNow)

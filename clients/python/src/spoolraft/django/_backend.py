@@ -11,7 +11,7 @@ import socket
 import uuid
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import UTC, datetime, timedelta
-from typing import TYPE_CHECKING, Any, NoReturn
+from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn
 
 import django.conf
 from django.apps import apps
@@ -19,7 +19,7 @@ from django.core import checks
 from django.core.exceptions import ImproperlyConfigured
 
 from .._client import Client
-from .._errors import Error, OutcomeUnknown, Permanent, Refused
+from .._errors import Error, NotNow, OutcomeUnknown, Permanent, Refused
 from .._log import describe, warn
 from .._messages import Delivery, Inspected, Json, Message, parse_optional_time
 from .._state import LEASE_GONE
@@ -49,12 +49,21 @@ RESULTS_RETENTION = 24 * 3600  # removes the due results that no worker has remo
 DEAD_LETTERS_RETENTION = 30 * 24 * 3600  # only for a cluster in which every queue has a retention
 
 NOT_INSTALLED = "The outbox needs its table. Add 'spoolraft.django' to INSTALLED_APPS, and run migrate."
+LEASE_EXPIRED = (
+    "The task failed, because the lease of its last attempt expired (failedBy: lease). "
+    "Its worker died or lost the cluster, so there is no traceback."
+)
 
 # The lowest Django priority of each level from 1 to 9. Tasks without a priority get level 3, so that a negative
 # priority can put bulk work behind them.
 LEVEL_STARTS = (-49, -9, 0, 1, 2, 5, 10, 50, 100)
 
 _clients: dict[str, Client] = {}  # by their arguments, because Django creates a backend for each thread
+
+
+class _Stored(NamedTuple):
+    message: Inspected
+    listed: Json  # only a list says how a message has failed in its queue
 
 
 class Backend(BaseTaskBackend):
@@ -268,11 +277,13 @@ class Backend(BaseTaskBackend):
         task = record.load_task(self.alias)  # an ImportError is retried, because this worker may have older code
         was_attempted = delivery.retries or delivery.first_id or delivery.reason
         if was_attempted and self.supports_get_result and (earlier := self._read(RESULTS, record.id)):
-            record = Record.decode(earlier)
+            record = Record.decode(earlier.message)
         record.begin_attempt(f"{socket.gethostname()}:{os.getpid()}", delivery.retries)
         try:
             with self._span(record):
                 value = self._call(record.to_result(task, Status.RUNNING), delivery)
+        except NotNow:  # the worker postpones the task, which has not failed
+            raise
         except BaseException as e:
             self._fail(delivery, record, task, e, retry=delivery.retries < self._retries)
             raise
@@ -374,23 +385,26 @@ class Backend(BaseTaskBackend):
         dead_letter = None if job else self._read(DEAD_LETTERS, result_id)
         if not (latest := self._read(RESULTS, result_id) or job or dead_letter):
             raise exceptions.TaskResultDoesNotExist(result_id)
-        record = Record.decode(latest)
+        record = Record.decode(latest.message)
         if record.succeeded:
             status = Status.SUCCESSFUL
-        elif job and job.state != "failed":
-            status = Status.RUNNING if job.state == "pending" else Status.READY
+        elif job and job.message.state != "failed":
+            status = Status.RUNNING if job.message.state == "pending" else Status.READY
         else:
             status = Status.FAILED
-            if not record.errors:
-                record.add_error(_unrecorded_failure(job, dead_letter))
+            facts = _facts_of_failure(job, dead_letter)
+            if facts.get("failedBy") == "lease":
+                record.add_error(Permanent(LEASE_EXPIRED))
+            elif not record.errors:
+                record.add_error(_unrecorded_failure(facts))
         return record.to_result(record.load_task(self.alias), status)
 
-    def _read(self, queue: str, task_id: str) -> Inspected | None:
+    def _read(self, queue: str, task_id: str) -> _Stored | None:
         """Returns a task's last message in a queue."""
         while True:
             try:
                 listed = self.client.list_messages(queue, group=task_id, handles=True)
-                return self.client.inspect(listed[-1]["handle"]) if listed else None
+                return _Stored(self.client.inspect(listed[-1]["handle"]), listed[-1]) if listed else None
             except Error as e:
                 if e.kind == "queue_not_found":
                     return None
@@ -413,9 +427,14 @@ def _size(message: Message) -> int:
     return len(message.body) + (GROUP_BYTES if message.group else 0)
 
 
-def _unrecorded_failure(job: Inspected | None, dead_letter: Inspected | None) -> Permanent:
-    """Stands for an error whose record was never stored or has been removed, with what the queue knows about it."""
-    origin = dead_letter.moved_from if dead_letter else None  # a redriven job's origin describes an earlier failure
-    facts = origin or {"reason": job.reason if job else None}
+def _facts_of_failure(job: _Stored | None, dead_letter: _Stored | None) -> Mapping[str, Any]:
+    """Returns what the queue knows. A redriven job's origin describes an earlier failure, so it does not count."""
+    if dead_letter:
+        return dead_letter.message.moved_from or {}
+    return job.listed if job else {}
+
+
+def _unrecorded_failure(facts: Mapping[str, Any]) -> Permanent:
+    """Stands for an error whose record was never stored or has been removed."""
     known = ", ".join(f"{name}: {facts[name]}" for name in ("failedBy", "reason") if facts.get(name))
     return Permanent(f"The task failed, but no traceback is stored ({known or 'the queue knows no reason'}).")

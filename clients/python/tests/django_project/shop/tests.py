@@ -316,6 +316,33 @@ class BackendTest(SpoolTest):
         assert (refreshed(result).status, result.errors[0].exception_class) == ("FAILED", spoolraft.Permanent)
         assert "reason: out of stock" in result.errors[0].traceback
 
+    def test_a_task_whose_last_lease_expired_says_so_after_its_earlier_errors(self) -> None:
+        client = self.spool.client
+        backend.create_queues()
+        client.update_queue("default", maxRetries=0, deadLetterQueue=None)
+        tasks.outage.append(OSError("the disk is full"))
+        result = tasks.fragile.enqueue()
+        with self.assertRaises(spoolraft.Permanent):
+            backend.handle(client.receive("default", lease=1))  # the worker dies before it settles the message
+        until(lambda: refreshed(result).status == "FAILED")
+        in_its_queue = result.errors
+        client.update_queue("default", deadLetterQueue="tasks-dead")
+        until(lambda: self.spool.sent("tasks-dead"))
+        for errors in in_its_queue, refreshed(result).errors:
+            assert [error.exception_class for error in errors] == [OSError, spoolraft.Permanent]
+            assert "the lease of its last attempt expired" in errors[-1].traceback
+
+    def test_a_task_that_says_not_now_is_postponed(self) -> None:
+        tasks.outage.append(spoolraft.NotNow(3600, "the service is busy"))
+        result = tasks.fragile.enqueue()
+        self.work("--max-tasks", "1")
+        [message] = self.spool.sent("default")
+        assert (message.state, message.retries, message.reason) == ("delayed", 0, "the service is busy")
+        assert (refreshed(result).status, result.errors) == ("READY", [])
+        self.spool.run_now("default")
+        self.drain()
+        assert refreshed(result).return_value == 1
+
     def test_a_redriven_task_reports_its_latest_failure(self) -> None:
         client, result = self.spool.client, echo.enqueue()
         client.fail(client.receive("default"), reason="out of stock")

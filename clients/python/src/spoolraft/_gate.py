@@ -19,26 +19,28 @@ class Gate:
     """
 
     def __init__(self) -> None:
-        self._lock = threading.Lock()
+        self._lock = threading.Lock()  # keeps the line and the beginning of its turn consistent
         self._running: set[Delivery] = set()
         self._line: list[Delivery] = []  # the first has its turn
         self._turn_began_at = -math.inf
 
     def try_enter(self, delivery: Delivery) -> bool:
-        """Counts a handler as running if the gate is open, and reports whether it is."""
-        with self._lock:
-            if self._line:
-                return False
-            self._running.add(delivery)
-            return True
+        """Counts a handler as running if the gate is open, and reports whether it is.
+
+        It enters before it looks at the line, and a guarded message lines up before it looks at the running handlers.
+        At least one of them thus sees the other, and the usual case needs no lock.
+        """
+        self._running.add(delivery)
+        if self._line:
+            self._running.discard(delivery)
+            return False
+        return True
 
     def enter(self, delivery: Delivery) -> None:
-        with self._lock:
-            self._running.add(delivery)
+        self._running.add(delivery)
 
     def leave(self, delivery: Delivery) -> None:
-        with self._lock:
-            self._running.discard(delivery)
+        self._running.discard(delivery)
 
     def line_up(self, delivery: Delivery) -> None:
         with self._lock:

@@ -286,7 +286,7 @@ class BackendTest(SpoolTest):
             with self.assertRaises(exceptions.TaskResultDoesNotExist):  # the first attempt's record says FAILED
                 result.refresh()
 
-        with configured(RETRIES=3, CLIENT={"retry_for": 0}):
+        with configured(RETRIES=3), mock.patch.object(client._transport, "retry_for", 0):
             for status, kind in (507, "node_full"), (403, ""), (503, ""), (500, "operation_unconfirmed"):
                 with self.subTest(status), responding(status, kind):
                     tasks.outage.append(ValueError())

@@ -82,8 +82,9 @@ var releasedFeatures = features{
 		return err
 	},
 	"publish": func(t *testing.T, c *api.Client) error {
-		// Ignore this error, because only the publish is being tested.
-		_, _ = c.CreateTopic(t.Context(), "events", api.TopicSettings{})
+		if err := subscribes(api.SubscribeOptions{})(t, c); err != nil {
+			return err
+		}
 		_, err := c.Publish(t.Context(), "events", api.Message{})
 		return err
 	},

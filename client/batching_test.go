@@ -156,8 +156,8 @@ func (q *fakeQueue) wantRequests(sizes ...int) (requests []settleRequest) {
 // that the consumer must wait before it sends another. It returns those requests.
 func (q *fakeQueue) occupy() []settleRequest {
 	q.t.Helper()
-	q.finish(0, maxSettleRequests)
-	return q.wantRequests(slices.Repeat([]int{1}, maxSettleRequests)...)
+	q.finish(0, laneTurns)
+	return q.wantRequests(slices.Repeat([]int{1}, laneTurns)...)
 }
 
 func (q *fakeQueue) wantLeased(total int) {
@@ -219,9 +219,9 @@ func TestSharedSettlementsHaveTheirOwnOutcomes(t *testing.T) {
 func TestSlowRequestsDoNotHoldUpSettlements(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const waiting = maxBatchItems + 2
-		q := consumeFakeQueue(t, maxSettleRequests+waiting)
+		q := consumeFakeQueue(t, laneTurns+waiting)
 		q.occupy()
-		q.finish(maxSettleRequests, waiting)
+		q.finish(laneTurns, waiting)
 		time.Sleep(maxSharingWait)
 		q.wantRequests(2, maxBatchItems)
 	})

@@ -147,7 +147,7 @@ func (c *Consumer) Run(ctx context.Context) error {
 	r := &consumerRun{
 		Consumer: c, receiving: receiving, working: working, waiting: waiting,
 		slots: newSlots(max(c.Workers, 1), !c.NoPrefetch), renewer: newRenewer(), gate: &processGate,
-		settlements: newSharer[Settle](maxSettleRequests),
+		settlements: newSharer[Settle](),
 	}
 	c.Client.runs.Store(r, true)
 	defer c.Client.runs.Delete(r)

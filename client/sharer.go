@@ -9,7 +9,7 @@ import (
 
 const (
 	// With so many requests of a lane in flight, new operations wait for one to end.
-	maxSendRequests, maxSettleRequests = 2, 2
+	laneTurns = 2
 	// maxSharingWait limits that wait, so that slow requests do not hold up new operations.
 	maxSharingWait = 20 * time.Millisecond
 	maxSharedBytes = firstBatchBytes
@@ -18,14 +18,12 @@ const (
 // sharer lets concurrent operations, such as sends or acks, share requests. It never waits for a batch to fill:
 // operations accumulate only while earlier requests are in flight, or are waiting for the end of an outage.
 type sharer[T any] struct {
-	turns int // of each lane
-
 	mu    sync.Mutex
 	lanes map[string]*lane[T] // only those with a request
 }
 
-func newSharer[T any](turns int) *sharer[T] {
-	return &sharer[T]{turns: turns, lanes: map[string]*lane[T]{}}
+func newSharer[T any]() *sharer[T] {
+	return &sharer[T]{lanes: map[string]*lane[T]{}}
 }
 
 // operation is a send or a settlement that may share a request.
@@ -68,7 +66,7 @@ func (s *sharer[T]) share(ctx context.Context, c *Client, o operation[T]) share 
 
 // beginLane gives the first turn of an idle lane to an operation, which then waits for nobody.
 func (s *sharer[T]) beginLane(name string) share {
-	l := &lane[T]{name: name, requests: 1, turns: make(chan struct{}, s.turns)}
+	l := &lane[T]{name: name, requests: 1, turns: make(chan struct{}, laneTurns)}
 	s.lanes[name] = l
 	l.turns <- struct{}{}
 	return share{alone: true, endTurn: func() { s.endRequest(l, true) }}

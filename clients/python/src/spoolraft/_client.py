@@ -254,7 +254,7 @@ class Client:
 
     @blocking
     def cancel(self, handle: str, *, timeout: float | None = None) -> Steps[None]:
-        """Discards a stored message, even a leased one, whose worker notices that at its next renewal.
+        """Discards a stored message, even a leased one, whose worker notices that within five seconds.
 
         If a response is lost, the retry gets `stale_token` and raises OutcomeUnknown. `find` tells what happened.
         """

@@ -1,5 +1,7 @@
 import { clearTimeout, setImmediate, setTimeout } from "../time.js";
 
+const PATIENCE = 60_000;
+
 /** A guarded job's place in the line. */
 export interface Turn {
   /** It is called when the job is first in line and has waited for the running handlers. */
@@ -77,4 +79,4 @@ export class Gate {
 }
 
 /** All workers that this thread has created share it. */
-export const gate = new Gate(60_000);
+export const gate = new Gate(PATIENCE);

@@ -282,7 +282,7 @@ func TestTheChartRejectsMistakes(t *testing.T) {
 func TestAPublicCertificateNeedsNoCAFile(t *testing.T) {
 	text := render(t, "clientTLSSecret=public", "clientTLSAddress=queue.example.com:8443", "clientTLSPublicCA=true", "backup.to=s3:backups", "monitoring.scrape=true")
 	job := decode(t, text).backup.Spec.JobTemplate.Spec.Template.Spec
-	if env := job.InitContainers[0].Env; len(job.Volumes) != 1 || len(env) != 2 || env[0].Value != "https://queue.example.com:8443" {
+	if env := job.InitContainers[0].Env; len(job.Volumes) != 1 || len(env) != 3 || env[0].Value != "https://queue.example.com:8443" {
 		t.Errorf("the backup has the volumes %v and the variables %v", job.Volumes, env)
 	}
 	if !strings.Contains(text, "serverName: queue.example.com\n      relabelings:") {

@@ -68,7 +68,7 @@ func TestPutAcceptsTheOutputOfGet(t *testing.T) {
 		channelJSON: `{"steps":[{"enqueue":{"queue":"q"}}]}`, `{"steps":[],"config":1}`: `{"steps":[],"config":1}`,
 		"\ufeff{}": `{}`, "\xff\xfe{\x00}\x00": `{}`,
 	} {
-		got, requests := run(t, text, []string{"channel", "put", "payments", "-"}, reply{status: 200, body: channelJSON})
+		got, requests := run(t, text, []string{"channel", "put", "payments", "-", "--force"}, reply{status: 200, body: channelJSON})
 		if got.code != exit.Done || requests[0].body != want {
 			t.Errorf("put %s: exit code %d, sent %s", text, got.code, requests[0].body)
 		}

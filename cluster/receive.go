@@ -57,9 +57,9 @@ func (n *Node) ExpectsMessage(spool, queue string) bool {
 	return p.Code == fsm.CodeOK
 }
 
-// LeaseTimeoutSeconds returns that setting of a queue from this node's own state, or 0 if it has no such queue.
-func (n *Node) LeaseTimeoutSeconds(spool, queue string) uint32 {
-	return n.replica.LeaseTimeoutSeconds(spool, queue)
+// QueueSettings returns the settings of a queue from this node's own state, or the zero value if it has no such queue.
+func (n *Node) QueueSettings(spool, queue string) fsm.Settings {
+	return n.replica.QueueSettings(spool, queue)
 }
 
 // Probe asks the leader about a receive without leasing anything. If the receive would fail or find nothing,

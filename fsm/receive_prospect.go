@@ -53,11 +53,11 @@ func (q *queue) emptyUntil(wakeAtMs int64) Prospect {
 	return Prospect{Code: CodeEmpty, WakeAtMs: wakeAtMs, Queue: q.number}
 }
 
-// LeaseTimeoutSeconds returns that setting of a queue, or 0 if there is no such queue.
-func (m *Machine) LeaseTimeoutSeconds(spool, queue string) uint32 {
+// QueueSettings returns the settings of a queue, or the zero value if there is no such queue.
+func (m *Machine) QueueSettings(spool, queue string) Settings {
 	q, ok := m.peek(spool, queue, m.nowMs)
 	if !ok {
-		return 0
+		return Settings{}
 	}
-	return q.settings.LeaseTimeoutSeconds
+	return q.settings
 }

@@ -35,8 +35,8 @@ type Broker interface {
 	// ExpectsMessage reports whether a receive would find a message in this node's own state, which may be out
 	// of date.
 	ExpectsMessage(spool, queue string) bool
-	// LeaseTimeoutSeconds returns that setting of a queue from this node's own state, or 0 if it has no such queue.
-	LeaseTimeoutSeconds(spool, queue string) uint32
+	// QueueSettings returns the settings of a queue from this node's own state, or the zero value if it has no such queue.
+	QueueSettings(spool, queue string) fsm.Settings
 	// Rules returns the log version that the cluster has adopted, according to this node's own state.
 	Rules() fsm.Version
 	// Probe asks the leader about a receive without leasing anything. If the receive would fail or find nothing,

@@ -16,7 +16,7 @@ type soleNode struct{}
 func (soleNode) Leads() bool                                               { return true }
 func (soleNode) ConfirmPermit(context.Context) error                       { return nil }
 func (soleNode) Uninformed(context.Context) []string                       { return nil }
-func (soleNode) LeaseTimeoutSeconds(_, _ string) uint32                    { return 0 }
+func (soleNode) QueueSettings(_, _ string) fsm.Settings                    { return fsm.Settings{} }
 func (soleNode) Rules() fsm.Version                                        { return fsm.LastVersion }
 func (soleNode) ExpectsMessage(_, _ string) bool                           { return true }
 func (soleNode) EmptySpool(context.Context, string) error                  { return errors.ErrUnsupported }
@@ -181,10 +181,10 @@ func (b *localBroker) SpoolState(spool string) fsm.Code {
 	return b.machine.SpoolState(spool)
 }
 
-func (b *localBroker) LeaseTimeoutSeconds(spool, queue string) uint32 {
+func (b *localBroker) QueueSettings(spool, queue string) fsm.Settings {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.machine.LeaseTimeoutSeconds(spool, queue)
+	return b.machine.QueueSettings(spool, queue)
 }
 
 func (b *localBroker) Rules() fsm.Version {

@@ -3215,7 +3215,7 @@ components:
       in: header
       description: |
         A list of preferences. With `wait-for-rate-limit`, a long poll waits for the queue's rate limit instead of getting 429 at once.
-        With `brief-lease` and no `leaseSeconds`, a lease that can expire lasts at most 25 seconds, until it is renewed.
+        With `brief-lease` and no `leaseSeconds`, a lease that can expire lasts at most 25 seconds until it is renewed, if the queue has retries.
         With `guard-last-attempt`, the response may have `Spoolraft-Guarded`.
       schema: { type: string }
       example: wait-for-rate-limit

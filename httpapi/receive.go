@@ -51,10 +51,16 @@ func (c *request) wantsGuard() bool {
 // leaseSeconds returns the length of a receive's leases, or 0 for the queue's lease timeout.
 func (c *request) leaseSeconds() uint32 {
 	wantsBrief := c.query.leaseSeconds == 0 && c.prefers(preferBrief)
-	if wantsBrief && c.s.broker.LeaseTimeoutSeconds(c.spool, c.queue) > briefLeaseSeconds {
+	if wantsBrief && suitsBriefLeases(c.s.broker.QueueSettings(c.spool, c.queue)) {
 		return briefLeaseSeconds
 	}
 	return uint32(c.query.leaseSeconds)
+}
+
+// suitsBriefLeases reports whether a queue's messages would return sooner. Without a retry, they would only fail sooner.
+func suitsBriefLeases(s fsm.Settings) bool {
+	retries := s.UnlimitedRetries || s.MaxRetries > 0
+	return retries && s.LeaseTimeoutSeconds > briefLeaseSeconds
 }
 
 // headerAhead asks for further messages, which the consumer will start soon.

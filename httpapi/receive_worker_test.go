@@ -9,13 +9,13 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-func TestABriefLeaseIsNeverLongerThanTheOneAskedFor(t *testing.T) {
+func TestABriefLeaseOnlyBringsARetryForward(t *testing.T) {
 	for _, tt := range []struct {
-		timeout     int
-		query, want string
-	}{{300, "", "25000"}, {10, "", "10000"}, {0, "", ""}, {300, "leaseSeconds=60&", "60000"}} {
+		timeout, retries int
+		query, want      string
+	}{{300, 1, "", "25000"}, {300, 0, "", "300000"}, {10, 1, "", "10000"}, {0, 1, "", ""}, {300, 1, "leaseSeconds=60&", "60000"}} {
 		for _, route := range []string{"/recv?" + tt.query + "waitSeconds=0", "/recv-batch?" + tt.query + "max=2"} {
-			s, _ := newDeliveryServer(t, fmt.Sprintf(`{"leaseTimeoutSeconds":%d}`, tt.timeout))
+			s, _ := newDeliveryServer(t, fmt.Sprintf(`{"leaseTimeoutSeconds":%d,"maxRetries":%d}`, tt.timeout, tt.retries))
 			wantStatus(t, do(s, "POST", testQueue+"/send", "x"), 201)
 			w := do(s, "POST", testQueue+route, "", "Prefer", "wait-for-rate-limit, brief-lease")
 			if got := w.Header().Get(headerLeaseRemaining); w.Code != 200 || got != tt.want {

@@ -77,11 +77,11 @@ func (r *Replica) SpoolState(spool string) fsm.Code {
 	return r.m.SpoolState(spool)
 }
 
-// LeaseTimeoutSeconds calls [fsm.Machine.LeaseTimeoutSeconds].
-func (r *Replica) LeaseTimeoutSeconds(spool, queue string) uint32 {
+// QueueSettings calls [fsm.Machine.QueueSettings].
+func (r *Replica) QueueSettings(spool, queue string) fsm.Settings {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	return r.m.LeaseTimeoutSeconds(spool, queue)
+	return r.m.QueueSettings(spool, queue)
 }
 
 // Receivable calls [fsm.Machine.Receivable] with the current time, which it also returns.

@@ -238,6 +238,7 @@ func (r *consumerRun) run(l *keptLease) {
 // enter passes the gate. The caller must call open in any case.
 func (r *consumerRun) enter(l *keptLease) (open func(), entered bool) {
 	if l.delivery.guarded {
+		r.log(slog.LevelInfo, "other jobs wait while a message has its last attempt", "id", l.delivery.ID)
 		return r.gate.enterAlone(l.ctx, r.receiving)
 	}
 	return func() {}, r.gate.enter(l.ctx, r.receiving)

@@ -8,8 +8,13 @@ import (
 
 const headerGuarded = "Spoolraft-Guarded"
 
-// aloneFor limits how long a guarded message waits for other handlers, and then how long it keeps them from starting.
-const aloneFor = time.Minute
+const (
+	// aloneFor limits how long a guarded message waits for other handlers, and then how long it keeps them from starting.
+	aloneFor = 30 * time.Second
+	// Once a wait has reached its limit, the limit is aloneInHaste for hasteLasts, so that long jobs cannot stall the process.
+	aloneInHaste = 2 * time.Second
+	hasteLasts   = 10 * time.Minute
+)
 
 // processGate is shared by all consumers, because a job that kills the process takes those of every queue with it.
 var processGate gate
@@ -17,10 +22,11 @@ var processGate gate
 // gate lets the last attempt of a message whose lease has expired run alone. If the process then dies, that message
 // is to blame, and no other loses its last attempt.
 type gate struct {
-	mu      sync.Mutex
-	running int
-	opened  chan struct{} // nil while the gate is open
-	idle    chan struct{} // nil unless a guarded message waits for the running handlers
+	mu         sync.Mutex
+	running    int
+	opened     chan struct{} // nil while the gate is open
+	idle       chan struct{} // nil unless a guarded message waits for the running handlers
+	hasteUntil time.Time
 }
 
 // lockOpen takes g.mu once the gate is open. It reports false, without the lock, if a context ends first.
@@ -62,11 +68,13 @@ func (g *gate) enterAlone(lease, receiving context.Context) (open func(), entere
 	g.opened = opened
 	g.idle = idle
 	g.signalIdle()
+	impatient := time.After(g.patience())
 	g.mu.Unlock()
 
 	select {
 	case <-idle:
-	case <-time.After(aloneFor):
+	case <-impatient:
+		g.hasten()
 	case <-lease.Done():
 	case <-receiving.Done():
 	}
@@ -81,11 +89,29 @@ func (g *gate) enterAlone(lease, receiving context.Context) (open func(), entere
 		g.opened = nil
 		close(opened)
 	})
-	limit := time.AfterFunc(aloneFor, openOnce)
+	limit := time.AfterFunc(g.patience(), func() {
+		g.hasten()
+		openOnce()
+	})
 	return func() {
 		limit.Stop()
 		openOnce()
 	}, true
+}
+
+// patience returns the limit of a wait that begins now. The caller holds g.mu.
+func (g *gate) patience() time.Duration {
+	if time.Now().Before(g.hasteUntil) {
+		return aloneInHaste
+	}
+	return aloneFor
+}
+
+// hasten records that a wait has reached its limit.
+func (g *gate) hasten() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.hasteUntil = time.Now().Add(hasteLasts)
 }
 
 func (g *gate) leave() {

@@ -49,8 +49,30 @@ func TestAHungHandlerClosesTheGateOnlyForAWhile(t *testing.T) {
 		if g.enter(ctx, stopping) {
 			t.Error("a message of a stopping consumer passed the closed gate")
 		}
-		if g.enter(ctx, ctx); time.Since(began) != 2*aloneFor {
+		if g.enter(ctx, ctx); time.Since(began) != aloneFor+aloneInHaste {
 			t.Errorf("the gate was closed for %v", time.Since(began))
+		}
+	})
+}
+
+func TestLongLastAttemptsDoNotAddUpToAStall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var g gate
+		ctx := t.Context()
+		closedFor := func(attempts int) time.Duration {
+			began := time.Now()
+			for range attempts {
+				g.enterAlone(ctx, ctx)
+			}
+			g.enter(ctx, ctx)
+			return time.Since(began)
+		}
+		if got := closedFor(4); got != aloneFor+3*2*aloneInHaste {
+			t.Errorf("four long attempts closed the gate for %v", got)
+		}
+		time.Sleep(hasteLasts)
+		if got := closedFor(1); got != aloneFor+aloneInHaste {
+			t.Errorf("much later, one closed it for %v", got)
 		}
 	})
 }

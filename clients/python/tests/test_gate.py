@@ -26,7 +26,7 @@ def test_guarded_messages_take_turns_after_the_running_handlers(monkeypatch: pyt
     gate.enter(first)
     gate.end_turn(first)
     assert not gate.is_alone(second) and not gate.try_enter(late)
-    monkeypatch.setattr("spoolraft._gate.LONGEST_WAIT", 0)
+    monkeypatch.setattr("spoolraft._gate.PATIENCE", 0)
     assert gate.is_alone(second)
     gate.end_turn(second)
     assert gate.try_enter(late)
@@ -127,10 +127,11 @@ def test_a_guarded_message_waits_for_the_renewal_that_ends_its_guard(process: Pr
 
 
 def test_the_gate_stays_closed_for_a_limited_time(process: Process, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("spoolraft._gate.PATIENCE_IN_HASTE", 3600)
     process.close_gate()
-    monkeypatch.setattr("spoolraft._gate.LONGEST_WAIT", 0)
+    monkeypatch.setattr("spoolraft._gate.PATIENCE", 0)
     until(lambda: process.started == ["first", "last"])
-    monkeypatch.setattr("spoolraft._jobs.LONGEST_RUN", 0)
+    monkeypatch.setattr("spoolraft._gate.PATIENCE_IN_HASTE", 0)
     until(lambda: process.started == ["first", "last", "late"])
 
 

@@ -49,8 +49,8 @@ async function withSuspects(t, intercept = () => {}) {
 }
 
 describe("the gate", { concurrency: true }, () => {
-  test("holds nothing up for longer than its patience", async () => {
-    const gate = new Gate(10);
+  test("holds nothing up for longer than its patience, which is then shorter", async () => {
+    const gate = new Gate(10, 10);
     const events = [];
     const lineUp = (name) => {
       const onAlone = () => {
@@ -70,7 +70,7 @@ describe("the gate", { concurrency: true }, () => {
   });
 
   test("calls guarded jobs one at a time, and skips those that have left", () => {
-    const gate = new Gate(60_000);
+    const gate = new Gate();
     const called = [];
     const turns = [0, 1, 2].map((number) => ({ onAlone: () => called.push(number) }));
     for (const turn of turns) gate.lineUp(turn);

@@ -7,8 +7,9 @@ import time
 from ._messages import Delivery
 from ._process import per_process
 
-LONGEST_WAIT = 60.0  # of a guarded message for the running handlers, from the beginning of its turn
-LONGEST_RUN = 60.0  # of a guarded message's handler, before the others may start beside it
+PATIENCE = 30.0  # limits a guarded message's wait for the running handlers, and then the wait of the others for it
+PATIENCE_IN_HASTE = 2.0  # replaces it once a wait has reached its limit, so that long jobs cannot stall the process
+HASTE_LASTS = 600.0
 
 
 class Gate:
@@ -23,6 +24,7 @@ class Gate:
         self._running: set[Delivery] = set()
         self._line: list[Delivery] = []  # the first has its turn
         self._turn_began_at = -math.inf
+        self._haste_until = -math.inf
 
     def try_enter(self, delivery: Delivery) -> bool:
         """Counts a handler as running if the gate is open, and reports whether it is.
@@ -51,8 +53,27 @@ class Gate:
     def is_alone(self, delivery: Delivery) -> bool:
         """Reports whether a message in line has its turn, and no handler remains that it should wait for."""
         with self._lock:
-            has_waited_enough = time.monotonic() >= self._turn_began_at + LONGEST_WAIT
-            return self._line[0] is delivery and (not self._running or has_waited_enough)
+            if self._line[0] is not delivery:
+                return False
+            if not self._running:
+                return True
+            return self._give_up_if_overdue(self._turn_began_at)
+
+    def limit_turn(self, delivery: Delivery, started_at: float) -> None:
+        """Ends the turn of a running message that has held up the others for long enough."""
+        if delivery not in self._line:
+            return
+        gave_up = self._give_up_if_overdue(started_at)
+        if gave_up:
+            self.end_turn(delivery)
+
+    def _give_up_if_overdue(self, waiting_since: float) -> bool:
+        now = time.monotonic()
+        patience = PATIENCE_IN_HASTE if waiting_since < self._haste_until else PATIENCE
+        is_overdue = now >= waiting_since + patience
+        if is_overdue:
+            self._haste_until = now + HASTE_LASTS
+        return is_overdue
 
     def end_turn(self, delivery: Delivery) -> None:
         """Takes a message out of the line, if it is there. Only the thread that has lined it up may do that."""

@@ -17,7 +17,7 @@ from dataclasses import dataclass, replace
 
 from ._client import Client
 from ._errors import LONGEST_DELAY, Cancelled, Error, NotNow, Permanent
-from ._gate import LONGEST_RUN, process_gate
+from ._gate import process_gate
 from ._lease import Renewer
 from ._log import describe, warn
 from ._messages import Delivery, Settlement, check_seconds
@@ -115,6 +115,7 @@ class Jobs:
 
     def _start_alone(self, delivery: Delivery) -> Steps:
         """A guarded attempt begins to count only once no other handler of the process can crash it."""
+        self._report(f"other jobs wait while message {delivery.id} has its last attempt", logging.INFO)
         self._gate.line_up(delivery)
         if (yield from self._await_start(delivery, lambda: self._gate.is_alone(delivery))):
             self._renewer.end_guard(delivery)
@@ -274,8 +275,7 @@ class Jobs:
             if running_for > max(self._usual_limit(delivery), 2 * logged_after):
                 logged_after = running_for
                 self._report(f"the handler of message {delivery.id} has been running for {running_for:.0f}s")
-            if running_for > LONGEST_RUN:
-                self._gate.end_turn(delivery)
+            self._gate.limit_turn(delivery, handling.started_at)
             if now >= end:
                 state.cancel("timeout" if end == timeout_at else "shutdown")
             if state.cancel_reason:

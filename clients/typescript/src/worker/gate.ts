@@ -1,6 +1,9 @@
-import { clearTimeout, setImmediate, setTimeout } from "../time.js";
+import { clearTimeout, now, setImmediate, setTimeout } from "../time.js";
 
-const PATIENCE = 60_000;
+const PATIENCE = 30_000;
+/** Once a wait has reached its limit, this is the limit for a while, so that long jobs cannot stall the process. */
+const PATIENCE_IN_HASTE = 2000;
+const HASTE_LASTS = 600_000;
 
 /** A guarded job's place in the line. */
 export interface Turn {
@@ -21,8 +24,12 @@ export class Gate {
   #next: Turn | undefined;
   #timer: NodeJS.Timeout | undefined;
   readonly #waiting: (() => void)[] = [];
+  #hasteUntil = -Infinity;
 
-  constructor(private readonly patience: number) {}
+  constructor(
+    private readonly patience = PATIENCE,
+    private readonly patienceInHaste = PATIENCE_IN_HASTE,
+  ) {}
 
   get closed(): boolean {
     return this.#line.length > 0;
@@ -51,7 +58,7 @@ export class Gate {
 
   /** Says that the handler of the first in line starts. */
   begin(turn: Turn): void {
-    this.#timer = setTimeout(() => this.end(turn), this.patience);
+    this.#limit(() => this.end(turn));
   }
 
   /** Takes a job out of the line, if it is still there. */
@@ -66,7 +73,16 @@ export class Gate {
     this.#next = this.#line[0];
     if (!this.closed) for (const retry of this.#waiting.splice(0)) setImmediate(retry);
     else if (this.#running === 0) this.#callNext();
-    else this.#timer = setTimeout(() => this.#callNext(), this.patience);
+    else this.#limit(() => this.#callNext());
+  }
+
+  /** Limits a wait that begins now. */
+  #limit(giveUp: () => void): void {
+    const patience = now() < this.#hasteUntil ? this.patienceInHaste : this.patience;
+    this.#timer = setTimeout(() => {
+      this.#hasteUntil = now() + HASTE_LASTS;
+      giveUp();
+    }, patience);
   }
 
   #callNext(): void {
@@ -79,4 +95,4 @@ export class Gate {
 }
 
 /** All workers that this thread has created share it. */
-export const gate = new Gate(PATIENCE);
+export const gate = new Gate();

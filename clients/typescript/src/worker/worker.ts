@@ -168,6 +168,9 @@ export class Worker<P extends object = AnyPayloads, Q extends Name<P> = Name<P>>
   #onMessage(message: FromEngine): void {
     switch (message.type) {
       case "offer":
+        if (message.guarded) {
+          log("info", this.#plan.queue, `Other jobs wait while message ${message.items[0].id} has its last attempt.`);
+        }
         this.#slots?.add(message);
         break;
       case "settled":

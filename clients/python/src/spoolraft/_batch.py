@@ -92,6 +92,8 @@ class Batch:
         return items
 
     def _without_failed_groups(self, items: Sequence[Item]) -> list[Item]:
+        if not self._failed_groups:
+            return list(items)
         for item in items:
             if item.ordered_group in self._failed_groups and not item.attempted:
                 message = "Not sent, because an earlier message of its group failed. Send that message first."

@@ -482,6 +482,8 @@ class Client:
         return self._send(self._requests.to_topic(topic), message, timeout)
 
     def _send(self, to: Destination, message: Message, timeout: float | None) -> Steps[Sent]:
+        if not self._middleware:  # the layers of generators would slow every send
+            return self._send_one(to, message, timeout)
         return self._wrap_send(to, message, lambda final: self._send_one(to, final, timeout))
 
     def _wrap_send(self, to: Destination, message: Message, send: Callable[[Message], Steps[Sent]]) -> Steps[Sent]:
@@ -490,17 +492,18 @@ class Client:
         def send_only(final: list[Message]) -> Steps[list[Sent]]:
             return [(yield from send(final[0]))]
 
-        if not self._middleware:
-            return (yield from send(message))
         sending = Sending(to.operation, to.name, [message])
         [sent] = yield from send_through(self._middleware, sending, send_only)
         return sent
 
     def _send_one(self, to: Destination, message: Message, timeout: float | None) -> Steps[Sent]:
         if fits_shared_request(to, message):
-            return (yield from send_or_share(self._transport, self._requests, to, message, _end(timeout)))
+            return send_or_share(self._transport, self._requests, to, message, _end(timeout))
         if fits_headers(message):
-            return (yield from self._call(self._requests.send(to, message), _end(timeout)))
+            return self._call(self._requests.send(to, message), _end(timeout))
+        return self._send_as_batch(to, message, timeout)
+
+    def _send_as_batch(self, to: Destination, message: Message, timeout: float | None) -> Steps[Sent]:
         [result] = yield from self._send_batch(to, [message], _end(timeout))
         if isinstance(result, Error):
             raise result

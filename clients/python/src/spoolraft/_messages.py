@@ -8,7 +8,7 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
-from typing import Any, Literal
+from typing import Any, Literal, cast
 
 from ._errors import Cancelled, Permanent
 from ._sent import Sent as Sent  # Its pickles name this module.
@@ -68,8 +68,7 @@ class Message:
     @property
     def body(self) -> bytes:
         """The payload as it is stored."""
-        payload = serialize(self.payload)
-        return payload.encode() if isinstance(payload, str) else payload
+        return self.payload.encode() if isinstance(self.payload, str) else cast(bytes, self.payload)
 
 
 @dataclass(frozen=True)

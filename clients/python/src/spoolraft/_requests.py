@@ -5,7 +5,7 @@ import math
 import secrets
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
-from functools import partial
+from functools import lru_cache, partial
 from typing import Any, Literal, NamedTuple
 from urllib.parse import quote, unquote
 
@@ -66,6 +66,11 @@ class Destination(NamedTuple):
     operation: Literal["send", "publish"]
 
 
+@lru_cache(1024)  # every send needs one
+def _segment(name: str) -> str:
+    return quote(name, safe="")
+
+
 class Requests:
     """Builds the requests for one spool."""
 
@@ -74,16 +79,16 @@ class Requests:
         self._spool = f"/v1/spools/{self.quoted_spool}"
 
     def _queue(self, queue: str) -> str:
-        return f"{self._spool}/queues/{quote(queue, safe='')}"
+        return f"{self._spool}/queues/{_segment(queue)}"
 
     def _topic(self, topic: str) -> str:
-        return f"{self._spool}/topics/{quote(topic, safe='')}"
+        return f"{self._spool}/topics/{_segment(topic)}"
 
     def _schedule(self, name: str) -> str:
-        return f"{self._spool}/schedules/{quote(name, safe='')}"
+        return f"{self._spool}/schedules/{_segment(name)}"
 
     def _subscription(self, topic: str, queue: str) -> str:
-        return f"{self._topic(topic)}/subscriptions/{quote(queue, safe='')}"
+        return f"{self._topic(topic)}/subscriptions/{_segment(queue)}"
 
     def to_queue(self, queue: str) -> Destination:
         return Destination(f"{self._queue(queue)}/send", "Spooler-Queue", queue, "send")

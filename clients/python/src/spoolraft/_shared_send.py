@@ -50,7 +50,7 @@ def send_or_share(
 
 def _is_sampled(message: Message) -> bool:
     """The nodes add spans only to the trace of a request. The lowest bit of the last hex digit marks a sampled one."""
-    return (message.traceparent or "").endswith(tuple("13579bdf"))
+    return message.traceparent is not None and message.traceparent[-1] in "13579bdf"
 
 
 class SharedSend(Member, Item):
@@ -131,6 +131,9 @@ class SharedSend(Member, Item):
         self._sharer.join(_lane_of(self._to, self._message), [self], _carry, max_weight)
 
     def _leave(self) -> None:
+        if self.is_woken:  # no attempt follows, so the usual case needs no lock
+            self._sharer.resume(self)
+            return
         with self._lock:
             self._has_left = True
         self._sharer.withdraw(self)

@@ -15,7 +15,7 @@ from ._threads import Pool, Task, Timer
 MAX_ITEMS = 1000  # that the server accepts in a batch
 MAX_REQUESTS = 2  # how many requests of a lane may be in flight before its members wait for one to end
 MAX_WAIT = 0.02  # limits that wait, so that slow requests do not hold up later calls
-MAX_RESUME = 0.005  # limits the wait for the callers of an ended request, whose next calls are likely to follow
+MAX_RESUME = 0.01  # limits the wait for the callers of an ended request, whose next calls are likely to follow
 IDLE_FOR = 10.0  # how long a thread outlasts its last request, because a client need not be closed
 
 

@@ -236,9 +236,8 @@ class Pace:
 class History:
     """Tracks whether any failed attempt at one change may have taken effect."""
 
-    def __init__(self) -> None:
-        self.unknown = False
-        self._receipts = True
+    unknown = False
+    _receipts = True
 
     def record(self, failure: Failure, pace: Pace) -> Error:
         """Returns the error to raise if this attempt is the last."""

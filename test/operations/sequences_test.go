@@ -44,7 +44,10 @@ func TestSequences(t *testing.T) {
 	}
 }
 
-// TestSafeguardsComeLater prepares a cluster with the latest release, and without flags. Copying tls.crt must renew it, also after an
+// lastWithoutSafeguards is release 0.10.0. The directories that it has prepared are still in use.
+const lastWithoutSafeguards = "029c2a504fea0c477cfba23c3a9a4be0d6dfe261"
+
+// TestSafeguardsComeLater runs the latest release with such a directory. Copying tls.crt must renew it, also after an
 // upgrade, until the runbook has added the safeguards.
 func TestSafeguardsComeLater(t *testing.T) {
 	testtier.Need(t, testtier.Nightly, "restarts each node three times")
@@ -53,10 +56,13 @@ func TestSafeguardsComeLater(t *testing.T) {
 	s := &sequence{t: t, release: t.TempDir()}
 	_, err := parts.BuildRelease(s.release)
 	must(t, err)
+	preparer, err := parts.BuildCommit(lastWithoutSafeguards, t.TempDir())
+	must(t, err)
 	s.simulate()
 	s.run("path=$PATH repo=$REPO PATH=$OLD:$PATH REPO=$OLD")
-	s.run("spoolraft cluster prepare prod n1=${NETWORK}1 n2=${NETWORK}2 n3=${NETWORK}3 > /dev/null; spoolraft context use prod")
+	s.run("%s cluster prepare prod n1=${NETWORK}1 n2=${NETWORK}2 n3=${NETWORK}3 > /dev/null", preparer)
 	s.script += s.example(s.release, "systemd.md", "2. Install and start the nodes")
+	s.script += s.example(s.release, "systemd.md", "4. Create the cluster")
 	s.run("PATH=$path REPO=$repo")
 	s.script += s.runbook(loadFunctions)
 	s.run("eventually well 3")

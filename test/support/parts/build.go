@@ -40,7 +40,11 @@ func NeedRelease(t testing.TB) {
 
 // BuildRelease unpacks the latest release into dir, and puts its binary there.
 func BuildRelease(dir string, flags ...string) (binary string, err error) {
-	commit := releases.Latest().Commit
+	return BuildCommit(releases.Latest().Commit, dir, flags...)
+}
+
+// BuildCommit is like [BuildRelease] for any commit.
+func BuildCommit(commit, dir string, flags ...string) (binary string, err error) {
 	if err := releases.Unpack(commit, dir); err != nil {
 		return "", err
 	}

@@ -28,7 +28,7 @@ from ._messages import (
     format_optional_time,
     without_none,
 )
-from ._middleware import Middleware, Sending, check_middleware, send_through
+from ._middleware import Middleware, Sending, check_middleware, send_one_through, send_through
 from ._poll import Poll
 from ._requests import MAX_PAGE, Destination, Page, Requests, fits_headers, flag, size_of
 from ._shared_send import fits_shared_request, send_or_share
@@ -482,19 +482,13 @@ class Client:
         return self._send(self._requests.to_topic(topic), message, timeout)
 
     def _send(self, to: Destination, message: Message, timeout: float | None) -> Steps[Sent]:
-        if not self._middleware:  # the layers of generators would slow every send
-            return self._send_one(to, message, timeout)
         return self._wrap_send(to, message, lambda final: self._send_one(to, final, timeout))
 
     def _wrap_send(self, to: Destination, message: Message, send: Callable[[Message], Steps[Sent]]) -> Steps[Sent]:
-        """Calls `send` inside the middleware."""
-
-        def send_only(final: list[Message]) -> Steps[list[Sent]]:
-            return [(yield from send(final[0]))]
-
-        sending = Sending(to.operation, to.name, [message])
-        [sent] = yield from send_through(self._middleware, sending, send_only)
-        return sent
+        """Calls `send` inside the middleware. Without any, it adds no generator, which would slow every send."""
+        if not self._middleware:
+            return send(message)
+        return send_one_through(self._middleware, Sending(to.operation, to.name, [message]), send)
 
     def _send_one(self, to: Destination, message: Message, timeout: float | None) -> Steps[Sent]:
         if fits_shared_request(to, message):

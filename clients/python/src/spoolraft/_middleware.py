@@ -83,6 +83,16 @@ def send_through(
     return results
 
 
+def send_one_through(
+    middleware: Sequence[Middleware], sending: Sending, send: Callable[[Message], Steps[Sent]]
+) -> Steps[Sent]:
+    def send_only(final: list[Message]) -> Steps[list[Sent]]:
+        return [(yield from send(final[0]))]
+
+    [sent] = yield from send_through(middleware, sending, send_only)
+    return sent
+
+
 def _with_own_attributes(m: Message) -> Message:
     return m if m.attributes is None else replace(m, attributes=dict(m.attributes))
 

@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"net/http"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -214,8 +215,8 @@ func (r *consumerRun) startPrefetched(leases []*keptLease) {
 func (r *consumerRun) run(l *keptLease) {
 	defer r.slots.settled()
 	l.awaitConfirmation()
-	open, entered := r.enter(l)
-	defer open() // The ack of a guarded message must be stored before another job can kill the process.
+	endTurn, entered := r.enter(l)
+	defer endTurn() // The ack of an attempt that counts must be stored before another job can kill the process.
 	if !entered {
 		r.giveBack(l)
 		return
@@ -235,20 +236,8 @@ func (r *consumerRun) run(l *keptLease) {
 	}
 }
 
-// enter passes the gate. The caller must call open in any case.
-func (r *consumerRun) enter(l *keptLease) (open func(), entered bool) {
-	if l.delivery.guarded {
-		r.log(slog.LevelInfo, "other jobs wait while a message has its last attempt", "id", l.delivery.ID)
-		return r.gate.enterAlone(l.ctx, r.receiving)
-	}
-	return func() {}, r.gate.enter(l.ctx, r.receiving)
-}
-
 func (r *consumerRun) mayStart(l *keptLease) bool {
-	if l.lost() || r.receiving.Err() != nil || r.pause.isOn() {
-		return false
-	}
-	return !l.delivery.guarded || l.endGuard()
+	return !l.lost() && r.receiving.Err() == nil && !r.pause.isOn()
 }
 
 // giveBack frees the handler of a message that has not started, and returns the message to its place.
@@ -338,6 +327,7 @@ func (r *consumerRun) poll(ctx context.Context, c *Client, key string, wanted de
 	}
 	r.hasReceived.Store(true)
 	r.slots.batch.fit(len(deliveries), time.Since(a.began), downloadTarget)
+	aloneMs, _ := strconv.Atoi(a.header.Get(headerAlone))
 	for _, d := range deliveries {
 		d.end = a.localEnd(d.LeaseExpiresAt)
 		if renewed, ok := a.renewed[d.Lease]; ok {
@@ -349,7 +339,7 @@ func (r *consumerRun) poll(ctx context.Context, c *Client, key string, wanted de
 			}
 		}
 		d.brief = brief
-		d.guarded = a.header.Get(headerGuarded) == "true"
+		d.aloneFor = time.Duration(aloneMs) * time.Millisecond
 		d.queueBackoff = a.header.Get(headerBackoff) == "true"
 		if len(deliveries) > 1 { // Copy the payload, so that a handler that keeps it does not keep the whole response in memory.
 			d.Payload = bytes.Clone(d.Payload)

@@ -2,19 +2,12 @@ package client
 
 import (
 	"context"
+	"log/slog"
 	"sync"
 	"time"
 )
 
-const headerGuarded = "Spoolraft-Guarded"
-
-const (
-	// aloneFor limits how long a guarded message waits for other handlers, and then how long it keeps them from starting.
-	aloneFor = 30 * time.Second
-	// Once a wait has reached its limit, the limit is aloneInHaste for hasteLasts, so that long jobs cannot stall the process.
-	aloneInHaste = 2 * time.Second
-	hasteLasts   = 10 * time.Minute
-)
+const headerAlone = "Spoolraft-Alone-Ms"
 
 // processGate is shared by all consumers, because a job that kills the process takes those of every queue with it.
 var processGate gate
@@ -22,11 +15,10 @@ var processGate gate
 // gate lets the last attempt of a message whose lease has expired run alone. If the process then dies, that message
 // is to blame, and no other loses its last attempt.
 type gate struct {
-	mu         sync.Mutex
-	running    int
-	opened     chan struct{} // nil while the gate is open
-	idle       chan struct{} // nil unless a guarded message waits for the running handlers
-	hasteUntil time.Time
+	mu      sync.Mutex
+	running int
+	opened  chan struct{} // nil while the gate is open
+	idle    chan struct{} // nil unless a message waits for the running handlers
 }
 
 // lockOpen takes g.mu once the gate is open. It reports false, without the lock, if a context ends first.
@@ -58,60 +50,37 @@ func (g *gate) enter(lease, receiving context.Context) bool {
 	return true
 }
 
-// enterAlone is like [gate.enter], but closes the gate behind it and waits for the running handlers. The caller must
-// call open.
-func (g *gate) enterAlone(lease, receiving context.Context) (open func(), entered bool) {
-	if !g.lockOpen(lease, receiving) {
-		return func() {}, false
+// enterAlone is like [gate.enter], but closes the gate and waits for the running handlers. If it reports true, the
+// caller must call [gate.open].
+func (g *gate) enterAlone(turn, receiving context.Context) bool {
+	if !g.lockOpen(turn, receiving) {
+		return false
 	}
-	opened, idle := make(chan struct{}), make(chan struct{})
-	g.opened = opened
+	idle := make(chan struct{})
+	g.opened = make(chan struct{})
 	g.idle = idle
 	g.signalIdle()
-	impatient := time.After(g.patience())
 	g.mu.Unlock()
 
 	select {
 	case <-idle:
-	case <-impatient:
-		g.hasten()
-	case <-lease.Done():
-	case <-receiving.Done():
-	}
-
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.idle = nil
-	g.running++
-	openOnce := sync.OnceFunc(func() {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		g.opened = nil
-		close(opened)
-	})
-	limit := time.AfterFunc(g.patience(), func() {
-		g.hasten()
-		openOnce()
-	})
-	return func() {
-		limit.Stop()
-		openOnce()
-	}, true
-}
-
-// patience returns the limit of a wait that begins now. The caller holds g.mu.
-func (g *gate) patience() time.Duration {
-	if time.Now().Before(g.hasteUntil) {
-		return aloneInHaste
+		g.running++
+		return true
+	case <-turn.Done():
+	case <-receiving.Done():
 	}
-	return aloneFor
+	g.open()
+	return false
 }
 
-// hasten records that a wait has reached its limit.
-func (g *gate) hasten() {
+func (g *gate) open() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.hasteUntil = time.Now().Add(hasteLasts)
+	close(g.opened)
+	g.opened = nil
+	g.idle = nil
 }
 
 func (g *gate) leave() {
@@ -121,7 +90,7 @@ func (g *gate) leave() {
 	g.signalIdle()
 }
 
-// signalIdle wakes a guarded message if no handler runs. The caller holds g.mu.
+// signalIdle wakes the message that has closed the gate if no handler runs. The caller holds g.mu.
 func (g *gate) signalIdle() {
 	if g.running == 0 && g.idle != nil {
 		close(g.idle)
@@ -129,15 +98,31 @@ func (g *gate) signalIdle() {
 	}
 }
 
-// endGuard makes a guarded attempt count, so that a fatal message fails in the end. It reports whether that has succeeded.
-func (l *keptLease) endGuard() bool {
-	ctx, cancel := context.WithCancel(l.ctx)
-	defer cancel()
-	defer context.AfterFunc(l.run.receiving, cancel)()
-	renew := Settle{Lease: l.delivery.Lease, Op: OpRenew, LeaseFor: min(l.run.LeaseFor, longestLease)}
-	err := l.client.renew(ctx, renew).err
-	for tries := 1; mayYetSucceed(err, tries) && sleep(ctx, errorPause); tries++ {
-		err = l.client.renew(ctx, renew).err
+// enter takes a message through the gate. One that misses its turn runs beside the others, and its attempt does not
+// count. The caller must call endTurn in any case.
+func (r *consumerRun) enter(l *keptLease) (endTurn func(), entered bool) {
+	if aloneFor := l.delivery.aloneFor; aloneFor > 0 {
+		r.log(slog.LevelInfo, "other jobs wait while a message has its last attempt", "id", l.delivery.ID, "limit", aloneFor.String())
+		end := time.Now().Add(aloneFor)
+		turn, cancel := context.WithDeadline(l.ctx, end)
+		defer cancel()
+		if r.gate.enterAlone(turn, r.receiving) {
+			return r.beginTurn(l, end), true
+		}
 	}
-	return err == nil
+	return func() {}, r.gate.enter(l.ctx, r.receiving)
+}
+
+// beginTurn makes the attempt of a message that is alone count, until the gate must open again.
+func (r *consumerRun) beginTurn(l *keptLease, end time.Time) (endTurn func()) {
+	r.renewer.renewAs(l, true)
+	open := sync.OnceFunc(r.gate.open)
+	limit := time.AfterFunc(time.Until(end), func() {
+		r.renewer.renewAs(l, false)
+		open()
+	})
+	return func() {
+		limit.Stop()
+		open()
+	}
 }

@@ -29,6 +29,8 @@ type keptLease struct {
 
 	foundNoRoom atomic.Bool // whether the handler's ack-and-send was refused because the spool or a node is full
 
+	counts bool // whether its renewals make a last attempt count; [renewer.round] protects it
+
 	started  atomic.Pointer[time.Time] // when the handler started, or nil
 	warnedAt time.Duration             // how long the handler had run at the latest warning; only the renewer uses it
 

@@ -136,7 +136,7 @@ func TestSharedRenewalsTakeOneRoundTrip(t *testing.T) {
 			t.Fatal(err)
 		}
 		start := time.Now()
-		for i, r := range c.renewAll(t.Context(), []string{"a", "b"}, 0) {
+		for i, r := range c.renewAll(t.Context(), []string{"a", "b"}, 0, false) {
 			if r.err != nil || time.Since(start) != time.Second || time.Until(r.end) != time.Minute+time.Duration(i)*time.Second {
 				t.Errorf("%+v after %v", r, time.Since(start))
 			}

@@ -34,7 +34,7 @@ type Delivery struct {
 	end          time.Time     // when the lease expires, by this process's clock; zero if it never does
 	age          time.Duration // how long the response may have waited in a buffer, and so how much earlier the lease may end
 	brief        bool          // whether the lease may be shorter than the queue's, until it is renewed
-	guarded      bool          // whether this is a last attempt that must run alone
+	aloneFor     time.Duration // for how long this last attempt may hold up other jobs in order to run alone
 	queueBackoff bool          // whether the queue has its own retry backoff
 }
 

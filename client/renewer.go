@@ -23,11 +23,11 @@ const (
 	renewBriefAfter = time.Second
 )
 
-// renewAll renews leases in one request. A guarded lease stays guarded.
-func (c *Client) renewAll(ctx context.Context, leases []string, leaseFor time.Duration) []renewal {
+// renewAll renews leases in one request. If counts is set, their expiry can fail a last attempt.
+func (c *Client) renewAll(ctx context.Context, leases []string, leaseFor time.Duration, counts bool) []renewal {
 	settles := make([]Settle, len(leases))
 	for i, lease := range leases {
-		settles[i] = Settle{Lease: lease, Op: OpRenew, LeaseFor: leaseFor, keepsGuard: true}
+		settles[i] = Settle{Lease: lease, Op: OpRenew, LeaseFor: leaseFor, guards: !counts}
 	}
 	if len(settles) == 1 {
 		return []renewal{c.renew(ctx, settles[0])}
@@ -62,7 +62,7 @@ func (c *Client) keepDuringDownload(ctx context.Context, k call, a *response) (s
 		seconds, _ := strconv.Atoi(k.query.Get(paramLeaseSeconds))
 		a.renewed = map[string]renewal{}
 		for len(leases) > 0 && ctx.Err() == nil {
-			for i, r := range keeper.renewAll(ctx, leases, time.Duration(seconds)*time.Second) {
+			for i, r := range keeper.renewAll(ctx, leases, time.Duration(seconds)*time.Second, false) {
 				if r.err == nil && !r.end.IsZero() {
 					a.renewed[leases[i]], left = r, time.Until(r.end)
 					expiry.Reset(left)
@@ -97,7 +97,8 @@ func (c *Client) leasesOf(ctx context.Context, k call, header http.Header) (leas
 // has passed, or after [renewEvery]. Leases that are halfway there are renewed with it, so the number of
 // requests does not depend on the number of leases.
 type renewer struct {
-	due wakeup
+	due   wakeup
+	round sync.Mutex // held during each request, so that none undoes the terms of a later one
 
 	mu     sync.Mutex
 	leases map[*keptLease]*renewalTimes
@@ -170,23 +171,33 @@ func (n *renewer) run(ctx context.Context) {
 	for {
 		select {
 		case <-n.due:
-			n.renewDue(ctx)
+			n.renewDue(ctx, false)
+			n.renewDue(ctx, true)
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-func (n *renewer) renewDue(ctx context.Context) {
+// renewAs renews a lease at once, and sets whether this and the later renewals make a last attempt count.
+func (n *renewer) renewAs(l *keptLease, counts bool) {
+	n.round.Lock()
+	defer n.round.Unlock()
+	l.counts = counts
+	n.renew(l.ctx, []*keptLease{l})
+}
+
+func (n *renewer) renewDue(ctx context.Context, counts bool) {
+	n.round.Lock()
+	defer n.round.Unlock()
 	var due []*keptLease
-	var tokens []string
 	var lastEnd time.Time
 	n.mu.Lock()
 	now := time.Now()
 	for l, times := range n.leases {
 		end := cmp.Or(times.end, now.Add(DefaultRetryFor))
-		if !now.Before(times.earliest) && now.Before(end) {
-			due, tokens = append(due, l), append(tokens, l.delivery.Lease)
+		if l.counts == counts && !now.Before(times.earliest) && now.Before(end) {
+			due = append(due, l)
 			if end.After(lastEnd) {
 				lastEnd = end
 			}
@@ -198,9 +209,19 @@ func (n *renewer) renewDue(ctx context.Context) {
 	}
 	ctx, cancel := context.WithDeadline(ctx, lastEnd)
 	defer cancel()
-	c, leaseFor := due[0].client, min(due[0].run.LeaseFor, longestLease)
-	for i, r := range c.renewAll(ctx, tokens, leaseFor) {
-		n.record(due[i], r, now)
+	n.renew(ctx, due)
+}
+
+// renew renews leases that have the same terms. The caller must hold n.round.
+func (n *renewer) renew(ctx context.Context, leases []*keptLease) {
+	tokens := make([]string, len(leases))
+	for i, l := range leases {
+		tokens[i] = l.delivery.Lease
+	}
+	first := leases[0]
+	requested := time.Now()
+	for i, r := range first.client.renewAll(ctx, tokens, min(first.run.LeaseFor, longestLease), first.counts) {
+		n.record(leases[i], r, requested)
 	}
 }
 

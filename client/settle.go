@@ -55,7 +55,7 @@ type Settle struct {
 	// unless its queue has tenants. It applies to all releases of a batch.
 	KeepPlace bool
 
-	keepsGuard bool // whether an OpRenew leaves a guarded last attempt uncounted; it applies to all renewals of a batch
+	guards bool // whether an OpRenew leaves a last attempt uncounted; it applies to all renewals of a batch
 }
 
 // These are values of the Prefer header.
@@ -78,7 +78,7 @@ func (k call) preferFor(settles ...Settle) {
 	if slices.ContainsFunc(settles, func(s Settle) bool { return s.KeepPlace }) {
 		k.prefer(preferPlace)
 	}
-	if slices.ContainsFunc(settles, func(s Settle) bool { return s.keepsGuard }) {
+	if slices.ContainsFunc(settles, func(s Settle) bool { return s.guards }) {
 		k.prefer(preferGuard)
 	}
 }

@@ -127,7 +127,6 @@ type Result struct {
 	// These fields are set from log version [DeliveryOptions] on.
 	AtMs     int64    // the log time of a successful receive or lease renewal, or of a repeat with the same [Command.ReceiveKey]
 	Backoff  bool     // for a successful receive, or a repeat of it: whether the queue has a RetryBackoff
-	Guarded  bool     // for a receive with [Command.Guard], or a repeat of it: whether its only lease is guarded
 	Envelope Envelope // OpReceive: see [Delivery]
 	Reason   string
 	Origin   *Origin

@@ -56,7 +56,7 @@ func (m *Machine) grant(sp *spool, c *Command, all []Delivery, count int) ([]Del
 		if all = q.replay(all, c.ReceiveKey, m.nowMs); len(all) == 0 {
 			return nil, Result{Code: CodeReceiveKeySpent}
 		}
-		return all, q.granted(c, all, m.nowMs)
+		return all, q.granted(m.nowMs)
 	}
 	if q.settings.Paused {
 		return nil, Result{Code: CodeEmpty}
@@ -78,18 +78,18 @@ func (m *Machine) grant(sp *spool, c *Command, all []Delivery, count int) ([]Del
 	m.done(sp, q)
 	r := Result{Code: CodeEmpty}
 	if len(all) > 0 {
-		r = q.granted(c, all, m.nowMs)
+		r = q.granted(m.nowMs)
 	}
 	r.ID.Queue = gained
 	return all, r
 }
 
 // granted returns the result of a successful receive, without its messages.
-func (q *queue) granted(c *Command, all []Delivery, nowMs int64) Result {
+func (q *queue) granted(nowMs int64) Result {
 	if q.rules < DeliveryOptions {
 		return Result{}
 	}
-	return Result{AtMs: nowMs, Backoff: q.settings.RetryBackoff != Backoff{}, Guarded: q.grantsGuarded(c, all)}
+	return Result{AtMs: nowMs, Backoff: q.settings.RetryBackoff != Backoff{}}
 }
 
 // response holds the terms of one receive while [queue.deliver] collects its messages.
@@ -264,7 +264,8 @@ func (q *queue) leaseChoice(all []Delivery, next *choice, r *response) []Deliver
 	if all == nil {
 		all = make([]Delivery, 0, min(r.count, q.deliverable(r.nowMs)))
 	}
-	leased := q.lease(next.number, next.x, r.nowMs, r.untilMs, r.forever || q.guards(next, r))
+	guarded := r.guard && q.mayGuard(&next.x)
+	leased := q.lease(next.number, next.x, r.nowMs, r.untilMs, r.forever || guarded)
 	if !r.described {
 		return append(all, Delivery{ID: MessageID{q.number, next.number}})
 	}

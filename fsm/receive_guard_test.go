@@ -1,7 +1,6 @@
 package fsm_test
 
 import (
-	"fmt"
 	"slices"
 	"testing"
 
@@ -27,22 +26,24 @@ func newGuardRig(t *testing.T, maxRetries uint32) *rig {
 
 // heldLease is a message at a worker.
 type heldLease struct {
-	token          fsm.Token
-	fatal, guarded bool
+	token fsm.Token
+	kind  string
 }
 
-// A worker holds any number of messages, and runs them in any order. It runs a guarded one only after a renewal that
-// makes the attempt count. A fatal message ends the worker, with all that it holds.
+// A worker holds any number of messages, and runs them in any order. It makes an attempt count only while that runs
+// alone. A fatal message ends the worker, with all that it holds.
 func TestAFatalMessageFailsNoOther(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(generate *rapid.T) {
-		r := newGuardRig(t, rapid.Uint32Range(1, 3).Draw(generate, "retries"))
-		kinds := rapid.SliceOfN(rapid.SampledFrom([]string{"good", "good", "fatal"}), 2, 8).Draw(generate, "messages")
+		maxRetries := rapid.Uint32Range(1, 3).Draw(generate, "retries")
+		r := newGuardRig(t, maxRetries)
+		kinds := rapid.SliceOfN(rapid.SampledFrom([]string{"good", "flaky", "fatal"}), 2, 8).Draw(generate, "messages")
 		for _, kind := range kinds {
 			r.ok(fsm.Command{Op: fsm.OpSend, Queue: "q", Payload: kind})
 		}
 		var held []heldLease
 		good := 0
+		retries := map[fsm.Token]uint32{}
 		for step := 0; r.stats("q").Total > r.stats("q").Failed; step++ {
 			if step > 10_000 {
 				generate.Fatalf("the queue does not drain: %+v", r.stats("q"))
@@ -50,7 +51,8 @@ func TestAFatalMessageFailsNoOther(t *testing.T) {
 			got := r.do(fsm.Command{Op: fsm.OpReceiveMany, Queue: "q", Count: rapid.Uint32Range(1, 8).Draw(generate, "count"), MaxBytes: 1_000, Guard: true})
 			for _, d := range got.Deliveries {
 				token := fsm.Token{Sort: fsm.Lease, Queue: d.ID.Queue, Message: d.ID.Message, Moves: d.Moves}
-				held = append(held, heldLease{token, d.Payload == "fatal", got.Guarded})
+				held = append(held, heldLease{token, d.Payload})
+				retries[token] = d.Retries
 			}
 			if len(held) == 0 {
 				r.nowMs += 60_000
@@ -61,16 +63,22 @@ func TestAFatalMessageFailsNoOther(t *testing.T) {
 			}
 			i := rapid.IntRange(0, len(held)-1).Draw(generate, "next")
 			next := held[i]
-			if next.guarded {
-				r.ok(fsm.Command{Op: fsm.OpRenew, Token: next.token})
+			r.ok(fsm.Command{Op: fsm.OpRenew, Token: next.token})
+			if outlastsTurn := next.kind != "fatal" && rapid.Bool().Draw(generate, "long"); outlastsTurn {
+				r.ok(fsm.Command{Op: fsm.OpRenew, Token: next.token, Guard: true})
+				continue
 			}
-			if next.fatal {
+			if next.kind == "fatal" {
 				held = nil
 				r.nowMs += 600_000
 				continue
 			}
-			r.ok(fsm.Command{Op: fsm.OpAck, Token: next.token})
 			held = slices.Delete(held, i, i+1)
+			if next.kind == "flaky" && retries[next.token] < maxRetries {
+				r.ok(fsm.Command{Op: fsm.OpNack, Token: next.token})
+				continue
+			}
+			r.ok(fsm.Command{Op: fsm.OpAck, Token: next.token})
 			good++
 		}
 		if want := len(slices.DeleteFunc(kinds, func(kind string) bool { return kind == "fatal" })); good != want {
@@ -79,21 +87,26 @@ func TestAFatalMessageFailsNoOther(t *testing.T) {
 	})
 }
 
-func TestAGuardEndsForAMessageThatIsNeverRenewed(t *testing.T) {
+func TestAGuardAddsALimitedNumberOfAttempts(t *testing.T) {
 	t.Parallel()
-	r := newGuardRig(t, 1)
-	r.ok(fsm.Command{Op: fsm.OpSend, Queue: "q"})
-	guarded := ""
-	for i := 0; r.stats("q").Failed == 0 && i < 100; i++ {
-		receive := fsm.Command{Op: fsm.OpReceive, Queue: "q", Guard: true, ReceiveKey: fsm.FingerprintOf(fmt.Sprint(i))}
-		first, repeat := r.ok(receive), r.ok(receive)
-		if first.Guarded != repeat.Guarded {
-			t.Errorf("receive %d and its repeat disagree about the guard", i)
+	for _, tt := range []struct {
+		name       string
+		maxRetries uint32
+		nacks      bool
+		want       int
+	}{{"expiries", 1, false, 22}, {"expiries without retries", 0, false, 1}, {"nacks", 1, true, 2}} {
+		r := newGuardRig(t, tt.maxRetries)
+		r.ok(fsm.Command{Op: fsm.OpSend, Queue: "q"})
+		attempts := 0
+		for ; r.stats("q").Failed == 0 && attempts < 100; attempts++ {
+			got := r.ok(fsm.Command{Op: fsm.OpReceive, Queue: "q", Guard: true})
+			if tt.nacks {
+				r.ok(fsm.Command{Op: fsm.OpNack, Token: fsm.Token{Sort: fsm.Lease, Queue: got.ID.Queue, Message: got.ID.Message, Moves: got.Moves}})
+			}
+			r.nowMs += 600_000
 		}
-		guarded += map[bool]string{false: "-", true: "g"}[first.Guarded]
-		r.nowMs += 600_000
-	}
-	if want := "-gggggggggggggggggggg-"; guarded != want {
-		t.Errorf("the attempts were %s, want %s", guarded, want)
+		if attempts != tt.want {
+			t.Errorf("%s: the message had %d attempts, want %d", tt.name, attempts, tt.want)
+		}
 	}
 }

@@ -51,8 +51,8 @@ func (m *Machine) settle(sp *spool, c *Command) Result {
 		m.receipts.repay()
 	case OpRenew:
 		after := x.renewed(q.leaseEndMs(c, m.nowMs))
-		keepsGuard := c.Guard && q.isGuarded(&x)
-		q.captureTerms(number, &after, m.nowMs, m.retriesForever(q, c) || keepsGuard)
+		guarded := c.Guard && q.mayGuard(&after)
+		q.captureTerms(number, &after, m.nowMs, m.retriesForever(q, c) || guarded)
 		q.change(number, x, after)
 		result.LeaseExpiresAtMs = after.dueMs
 		if m.rules >= DeliveryOptions {

@@ -233,7 +233,7 @@ const (
 	// Declarations adds [DeclarationsDocument].
 	Declarations Version = 35
 
-	// GuardedAttempts adds [Command.Guard] and [Result.Guarded].
+	// GuardedAttempts adds [Command.Guard].
 	GuardedAttempts Version = 35
 )
 

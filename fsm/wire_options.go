@@ -228,7 +228,7 @@ func (d *decoder) orderedSends() *OrderedSends {
 // introduced. The encoding of results has no flag bit left for these fields. An extended result is
 // therefore marked by an encoded id of zero, and its real id and the new fields follow at the end.
 func (r *Result) extended() bool {
-	if r.Ungrouped || r.Guarded || r.hasIdentity() || r.hasPriorities() || r.hasSchedules() {
+	if r.Ungrouped || r.hasIdentity() || r.hasPriorities() || r.hasSchedules() {
 		return true
 	}
 	if r.AtMs != 0 || r.Backoff || r.Stored || r.Collision || len(r.Sent) > 0 || r.Envelope.Len() > 0 || r.Reason != "" || r.Origin != nil || r.Holder != (Owner{}) {
@@ -273,9 +273,6 @@ func appendExtension(dst []byte, r *Result) []byte {
 	if r.Ungrouped {
 		dst[end] |= endsUngrouped
 	}
-	if r.Guarded {
-		dst[end] |= endsGuarded
-	}
 	if r.hasIdentity() {
 		dst[end] |= endsWithIdentity
 		dst = appendIdentity(dst, r)
@@ -304,7 +301,6 @@ const (
 	endsUngrouped      = 16
 	endsWithPriorities = 32
 	endsWithSchedules  = 64
-	endsGuarded        = 128
 )
 
 func (r *Result) hasSchedules() bool {
@@ -337,7 +333,7 @@ func (d *decoder) extension(r *Result) {
 		r.Sent = append(r.Sent, Sent{d.id(), d.Bool()})
 	}
 	end := d.Byte()
-	const independent = endsWithTopics | endsWithIdentity | endsUngrouped | endsWithPriorities | endsWithSchedules | endsGuarded
+	const independent = endsWithTopics | endsWithIdentity | endsUngrouped | endsWithPriorities | endsWithSchedules
 	switch end &^ independent {
 	case endsWithHolder:
 		copy(r.Holder[:], d.Fixed(len(r.Holder)))
@@ -369,7 +365,6 @@ func (d *decoder) extension(r *Result) {
 	}
 	d.expect(r.hasSchedules() == (end&endsWithSchedules != 0))
 	r.Ungrouped = end&endsUngrouped != 0
-	r.Guarded = end&endsGuarded != 0
 	d.expect(r.extended())
 }
 

@@ -122,7 +122,8 @@ func settleBatch(c *request) *problem {
 		return p
 	}
 	b := newBatchPlan(len(items))
-	keepsPlace, keepsGuard := c.prefers(preferPlace), c.wantsGuard()
+	keepsPlace := c.prefers(preferPlace)
+	guards := c.wantsGuard()
 	for i := range items {
 		item := &items[i]
 		if item.Err != nil {
@@ -141,7 +142,7 @@ func settleBatch(c *request) *problem {
 		command.Repeatable = c.query.repeatable && item.Op != fsm.OpRenew
 		command.KeepRetention = item.Postpones
 		command.KeepPlace = item.Op == fsm.OpRelease && !item.Postpones && keepsPlace
-		command.Guard = item.Op == fsm.OpRenew && keepsGuard
+		command.Guard = item.Op == fsm.OpRenew && guards
 	}
 	c.traceQueueOfAll(b.commands)
 	hasRemaining := false
@@ -200,7 +201,10 @@ func receiveBatch(c *request) *problem {
 			// leases.
 			c.setLeaseRemaining(r, deliveries[i].LeaseExpiresAtMs)
 		}
-		c.setRetryTerms(r)
+		c.setRetryBackoff(r)
+		if len(r.Deliveries) == 1 {
+			c.setAlone(r.Deliveries[0].Retries, r.Deliveries[0].Reason)
+		}
 		if slices.ContainsFunc(deliveries, func(d batch.Delivery) bool { return sqs.HasFields(d.Envelope, d.Publication) }) {
 			c.set(headerSQSOmitted, "true")
 		}

@@ -1143,7 +1143,7 @@ paths:
             Spooler-First-Id: { $ref: "#/components/headers/FirstId" }
             Spooler-First-Created-At: { $ref: "#/components/headers/FirstCreatedAt" }
             Spooler-Retry-Backoff: { $ref: "#/components/headers/RetryBackoff" }
-            Spoolraft-Guarded: { $ref: "#/components/headers/Guarded" }
+            Spoolraft-Alone-Ms: { $ref: "#/components/headers/AloneMs" }
           content:
             application/octet-stream:
               schema: { type: string, format: binary }
@@ -1689,7 +1689,7 @@ paths:
             Spooler-Leader: { $ref: "#/components/headers/Leader" }
             Spooler-Lease-Remaining-Ms: { $ref: "#/components/headers/LeaseRemaining", description: "The time that is left for the first item that has a deadline." }
             Spooler-Retry-Backoff: { $ref: "#/components/headers/RetryBackoff" }
-            Spoolraft-Guarded: { $ref: "#/components/headers/Guarded" }
+            Spoolraft-Alone-Ms: { $ref: "#/components/headers/AloneMs" }
             Spooler-Sqs-Omitted: { $ref: "#/components/headers/SqsOmitted" }
           content:
             application/json:
@@ -3216,7 +3216,7 @@ components:
       description: |
         A list of preferences. With `wait-for-rate-limit`, a long poll waits for the queue's rate limit instead of getting 429 at once.
         With `brief-lease` and no `leaseSeconds`, a lease that can expire lasts at most 25 seconds until it is renewed, if the queue has retries.
-        With `guard-last-attempt`, the response may have `Spoolraft-Guarded`.
+        With `guard-last-attempt`, also on a renewal, an expiry of that lease adds another attempt instead of failing the message, up to 20 times and only if the queue has retries.
       schema: { type: string }
       example: wait-for-rate-limit
     receiveKey:
@@ -3367,11 +3367,11 @@ components:
     RetryBackoff:
       description: "`true` if the queue has a `retryBackoff`, so a nack needs no delay of its own."
       schema: { type: string }
-    Guarded:
+    AloneMs:
       description: |
-        `true` if the response is one message on its last attempt, whose previous lease has expired. An expiry does not fail it until you
-        renew it without `Prefer: guard-last-attempt`. Wait until your other jobs have ended, renew it in that way, and run it alone.
-      schema: { type: string }
+        With `Prefer: guard-last-attempt`, this is set if the only message has no retry left and may have crashed a worker. Start no other job for at most this long.
+        While the message runs alone, renew it without that preference, so that a crash fails it.
+      schema: { type: integer }
     AppliedIndex:
       description: |
         With `consistency=stale`, the last log entry that the response reflects. Of two responses, the one with the higher index is

@@ -33,36 +33,6 @@ func (c *request) hasReceiveOptions() bool {
 	return c.query.given&receiveOptions != 0 || c.query.perGroup > 1 || c.waitedMs > 0 || c.wantsGuard() || c.prefers(preferBrief)
 }
 
-// With these values of the Prefer header, a worker limits what its crash costs.
-const (
-	preferBrief = "brief-lease"
-	preferGuard = "guard-last-attempt"
-
-	briefLeaseSeconds = 25
-	headerGuarded     = "Spoolraft-Guarded"
-)
-
-// wantsGuard reports whether a receive or a renewal gets [fsm.Command.Guard]. A preference may be ignored, so workers
-// keep running during a held upgrade.
-func (c *request) wantsGuard() bool {
-	return c.prefers(preferGuard) && c.s.broker.Rules() >= fsm.GuardedAttempts
-}
-
-// leaseSeconds returns the length of a receive's leases, or 0 for the queue's lease timeout.
-func (c *request) leaseSeconds() uint32 {
-	wantsBrief := c.query.leaseSeconds == 0 && c.prefers(preferBrief)
-	if wantsBrief && suitsBriefLeases(c.s.broker.QueueSettings(c.spool, c.queue)) {
-		return briefLeaseSeconds
-	}
-	return uint32(c.query.leaseSeconds)
-}
-
-// suitsBriefLeases reports whether a queue's messages would return sooner. Without a retry, they would only fail sooner.
-func suitsBriefLeases(s fsm.Settings) bool {
-	retries := s.UnlimitedRetries || s.MaxRetries > 0
-	return retries && s.LeaseTimeoutSeconds > briefLeaseSeconds
-}
-
 // headerAhead asks for further messages, which the consumer will start soon.
 const headerAhead = "Spoolraft-Ahead"
 
@@ -196,7 +166,8 @@ func (c *request) deliver(r *fsm.Result) error {
 	c.setTrace(r.Trace)
 	c.linkTo(r.Trace)
 	c.setMetadata(r.Envelope, r.Reason, r.Origin, r.Publication, r.Priority)
-	c.setRetryTerms(r)
+	c.setRetryBackoff(r)
+	c.setAlone(r.Retries, r.Reason)
 	c.setIdentity(format.IdentityOf(r.StableID, r.First))
 	c.noteSQSFields(r.Envelope, r.Publication)
 	if err := c.respondBody(http.StatusOK, typePayload, r.Payload); err != nil {
@@ -222,14 +193,10 @@ func (c *request) setLeaseRemaining(r *fsm.Result, endMs int64) {
 	c.set(headerLeaseRemaining, strconv.FormatInt(max(endMs-nowMs, 0), 10))
 }
 
-// setRetryTerms tells a consumer whether the queue delays retries, so that it needs no backoff of its own, and whether
-// its lease is guarded.
-func (c *request) setRetryTerms(r *fsm.Result) {
+// setRetryBackoff tells a consumer whether the queue delays retries, so that it needs no backoff of its own.
+func (c *request) setRetryBackoff(r *fsm.Result) {
 	if r.Backoff {
 		c.set(headerRetryBackoff, "true")
-	}
-	if r.Guarded {
-		c.set(headerGuarded, "true")
 	}
 }
 

@@ -26,30 +26,36 @@ func TestABriefLeaseOnlyBringsARetryForward(t *testing.T) {
 }
 
 func TestALastAttemptCountsOnlyAfterAPlainRenewal(t *testing.T) {
-	for _, version := range []fsm.Version{fsm.MinVersion, fsm.LastVersion} {
-		b := newLocalBrokerAt(version)
+	for _, tt := range []struct {
+		version fsm.Version
+		nacked  bool
+		want    []string // the times for which the last attempts may run alone
+	}{
+		{fsm.MinVersion, false, []string{""}},
+		{fsm.LastVersion, false, []string{"2000", "20000", "200000", "3600000", "3600000"}},
+		{fsm.LastVersion, true, []string{"", "20000"}},
+	} {
+		b := newLocalBrokerAt(tt.version)
 		s := newTestServer(t, b)
 		newQueue(t, s, `{"maxRetries":1,"leaseTimeoutSeconds":10}`)
-		leaseOne(t, s)
-		receive := func() (lease string, guarded bool) {
+		lease := leaseOne(t, s)
+		if tt.nacked {
+			wantStatus(t, do(s, "POST", spoolURL+"/nack", "", headerLease, lease, headerReason, "timeout"), 204)
+		}
+		for i, want := range tt.want {
 			b.advance(time.Minute)
 			w := do(s, "POST", testQueue+"/recv", "", "Prefer", preferGuard)
-			wantStatus(t, w, 200)
-			return w.Header().Get(headerLease), w.Header().Get(headerGuarded) == "true"
-		}
-		lease, guarded := receive()
-		if guarded != (version >= fsm.GuardedAttempts) {
-			t.Fatalf("at version %d, the guard is %v", version, guarded)
-		}
-		if guarded {
-			wantStatus(t, do(s, "POST", spoolURL+"/renew", "", headerLease, lease, "Prefer", preferGuard), 204)
-			wantStatus(t, do(s, "POST", spoolURL+"/settle-batch", `{"items":[{"op":"renew","lease":"`+lease+`"}]}`, "Prefer", preferGuard), 200)
-			lease, _ = receive()
+			if got := w.Header().Get(headerAlone); w.Code != 200 || got != want {
+				t.Fatalf("%+v: last attempt %d has the status %d, and may run alone for %q ms", tt, i, w.Code, got)
+			}
+			lease = w.Header().Get(headerLease)
 			wantStatus(t, do(s, "POST", spoolURL+"/renew", "", headerLease, lease), 204)
+			wantStatus(t, do(s, "POST", spoolURL+"/settle-batch", `{"items":[{"op":"renew","lease":"`+lease+`"}]}`, "Prefer", preferGuard), 200)
 		}
+		wantStatus(t, do(s, "POST", spoolURL+"/renew", "", headerLease, lease), 204)
 		b.advance(time.Minute)
-		if m := listedMessages(t, s, testQueue)[0]; m.State != "failed" || m.Reason != "lease expired" {
-			t.Errorf("at version %d, the message is %+v", version, m)
+		if m := listedMessages(t, s, testQueue)[0]; m.State != "failed" || !strings.HasPrefix(m.Reason, "lease expired") {
+			t.Errorf("%+v: the message is %+v", tt, m)
 		}
 	}
 }

@@ -67,11 +67,10 @@ func (m *Model) receive(c *fsm.Command) fsm.Result {
 		if limit := q.settings.RecvRateLimit; limit.Burst > 0 {
 			q.fullAtMicros = max(q.fullAtMicros, m.nowMs*1000) + int64(limit.IntervalMicros)
 		}
-		guarded := c.Guard && msg.suspectFor(c) && q.isOutOfRetries(msg) && msg.retries-q.settings.MaxRetries < 20
 		msg.state = fsm.StatePending
 		msg.moves++
 		msg.firstReceivedAtMs = earliest(msg.firstReceivedAtMs, m.since27(m.nowMs))
-		m.lease(q, msg, c, guarded)
+		m.lease(q, msg, c)
 		m.changed(q, msg)
 		m.noteGrant(q, msg)
 		if m.rules >= 31 && msg.group == "" {
@@ -96,15 +95,6 @@ func (m *Model) receive(c *fsm.Command) fsm.Result {
 	r := m.deliver(q, c, granted)
 	r.ID = cmp.Or(gained, r.ID)
 	return r
-}
-
-func (q *queue) isOutOfRetries(msg *message) bool {
-	return !q.settings.UnlimitedRetries && msg.retries >= q.settings.MaxRetries
-}
-
-// hasGuard reports whether only the terms of its lease keep a message from failing when that expires.
-func (q *queue) hasGuard(msg *message) bool {
-	return msg.state == fsm.StatePending && msg.leasedUnder.UnlimitedRetries && q.isOutOfRetries(msg)
 }
 
 // countsLeases reports whether a rule of the queue takes each lease for a job that has started.
@@ -178,7 +168,6 @@ func (msg *message) exhausted() bool {
 // deliver builds the result of a receive that has leased the given messages.
 func (m *Model) deliver(q *queue, c *fsm.Command, leased []*message) fsm.Result {
 	r := fsm.Result{AtMs: m.since27(m.nowMs), Backoff: q.settings.RetryBackoff != fsm.Backoff{}}
-	r.Guarded = c.Guard && len(leased) == 1 && q.hasGuard(leased[0])
 	for _, msg := range leased {
 		d := fsm.Delivery{
 			ID: q.id(msg), StableID: msg.stableID, Moves: msg.moves, Retries: msg.retries, LeaseExpiresAtMs: msg.leaseEndMs,
@@ -202,7 +191,7 @@ func (m *Model) deliver(q *queue, c *fsm.Command, leased []*message) fsm.Result 
 	}
 	return fsm.Result{
 		ID: d.ID, Moves: d.Moves, Retries: d.Retries, LeaseExpiresAtMs: d.LeaseExpiresAtMs, CreatedAtMs: d.CreatedAtMs,
-		Trace: d.Trace, Payload: d.Payload, Envelope: d.Envelope, Reason: d.Reason, Origin: d.Origin, AtMs: r.AtMs, Backoff: r.Backoff, Guarded: r.Guarded,
+		Trace: d.Trace, Payload: d.Payload, Envelope: d.Envelope, Reason: d.Reason, Origin: d.Origin, AtMs: r.AtMs, Backoff: r.Backoff,
 		Publication: d.Publication, StableID: d.StableID, First: d.First, Priority: d.Priority,
 	}
 }
@@ -373,8 +362,10 @@ func (m *Model) rateWaitMs(q *queue) int64 {
 }
 
 // lease starts or renews the lease of a pending message under the current settings. A guarded lease cannot fail it.
-func (m *Model) lease(q *queue, msg *message, c *fsm.Command, guarded bool) {
+func (m *Model) lease(q *queue, msg *message, c *fsm.Command) {
 	msg.leasedUnder = q.settings
+	limit := q.settings.MaxRetries
+	guarded := c.Guard && limit > 0 && msg.retries >= limit && msg.retries < limit+20
 	if guarded || c.NoFailedState && !m.canDeadLetter(q) {
 		msg.leasedUnder.UnlimitedRetries = true
 	}

@@ -57,7 +57,6 @@ func (m *Model) settle(c *fsm.Command) fsm.Result {
 		q.totals.Discarded++
 		m.remove(q, msg, ending{how: fsm.EndedDiscarded, atMs: m.nowMs})
 	case fsm.OpRenew:
-		guarded := c.Guard && q.hasGuard(msg)
 		if msg.state == fsm.StateVisible {
 			// This is a late renewal: the lease has ended, which made the message visible and counted a retry. The
 			// renewal continues that delivery, so subtract the retry.
@@ -67,7 +66,7 @@ func (m *Model) settle(c *fsm.Command) fsm.Result {
 			msg.state = fsm.StatePending
 			msg.moves++
 		}
-		m.lease(q, msg, c, guarded)
+		m.lease(q, msg, c)
 		return fsm.Result{LeaseExpiresAtMs: msg.leaseEndMs, AtMs: m.since27(m.nowMs)}
 	}
 	return fsm.Result{}

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -88,4 +89,28 @@ func notNow(t *testing.T, k kind, on target) {
 	s.awaitIdle()
 	worker.stop()
 	s.wantOnce("done ", payloads...)
+}
+
+// longLastAttempt checks that a last attempt holds up other jobs only briefly, and then survives a crash beside them.
+func longLastAttempt(t *testing.T, k kind, on target) {
+	s := newSite(t, k, on, client.Settings{LeaseTimeoutSeconds: new(4), MaxRetries: new(1)})
+	crash := func(worker *process) {
+		worker.signal(syscall.SIGKILL)
+		worker.wait()
+	}
+	s.send("wait 1")
+	worker := s.start("--concurrency", "2")
+	s.awaitLines("start wait", 1)
+	crash(worker)
+	worker = s.start("--concurrency", "2")
+	s.awaitLines("start wait", 2)
+	s.send("order")
+	s.await("the other job is acked", func(c client.Counts) bool { return c.AckedTotal == 1 })
+	crash(worker)
+	s.touch("go")
+	worker = s.start()
+	if stats := s.awaitIdle(); stats.AckedTotal != 2 {
+		t.Errorf("the queue is %+v", stats.Stats)
+	}
+	worker.stop()
 }

@@ -56,7 +56,7 @@ func TestWorkers(t *testing.T) {
 					"hanging-tenant": hangingTenant, "hanging-first-job": hangingFirstJob, "urgent-first": urgentFirst,
 					"packet-loss": packetLoss, "gateway-error": gatewayError, "frozen": frozenDuringPoll, "short-freeze": shortFreeze,
 					"slow-jobs": slowJobsGetNothingAhead, "deleted-customer": deletedCustomer,
-					"brief-lease": briefThenFull, "purge": purgeStopsTheHandler, "long-job": longJobIsLogged,
+					"brief-lease": briefThenFull, "purge": purgeStopsTheHandler, "long-job": longJobIsLogged, "long-last-attempt": longLastAttempt,
 				} {
 					each.runInTurn(name+"/"+k.name, func(t *testing.T) { scenario(t, k, on) })
 				}

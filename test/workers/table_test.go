@@ -22,9 +22,6 @@ var figureSources = map[string][3]string{
 	"The longest pause between renewals":                 {"renewer.go:renewEvery", "_lease.py:LONGEST_PAUSE", "renewer.ts:LONGEST_PAUSE"},
 	"The longest wait for a silent node during a lease":  {"consumer.go:failoverAfter", "_lease.py:FAILOVER_AFTER", "retry.ts:FAILOVER_AFTER"},
 	"The longest pause for a rate limit":                 {"consumer.go:maxRatePause", "_worker.py:POLL_WAIT", "worker/engine.ts:POLL_WAIT"},
-	"Each wait for a last attempt that runs alone":       {"consumer_gate.go:aloneFor", "_gate.py:PATIENCE", "worker/gate.ts:PATIENCE"},
-	"The same after one has reached its limit":           {"consumer_gate.go:aloneInHaste", "_gate.py:PATIENCE_IN_HASTE", "worker/gate.ts:PATIENCE_IN_HASTE"},
-	"How long that shorter limit applies":                {"consumer_gate.go:hasteLasts", "_gate.py:HASTE_LASTS", "worker/gate.ts:HASTE_LASTS"},
 }
 
 // clientSources has each client's directory, and how many milliseconds its unit of time has.

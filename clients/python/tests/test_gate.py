@@ -14,7 +14,7 @@ from spoolraft import Delivery, Worker
 from spoolraft._gate import Gate, process_gate
 
 
-def test_guarded_messages_take_turns_after_the_running_handlers(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_guarded_messages_take_turns_after_the_running_handlers() -> None:
     gate = Gate()
     running, first, second, late = (Delivery(name, b"", "") for name in ("running", "first", "second", "late"))
     assert gate.try_enter(running)
@@ -26,7 +26,7 @@ def test_guarded_messages_take_turns_after_the_running_handlers(monkeypatch: pyt
     gate.enter(first)
     gate.end_turn(first)
     assert not gate.is_alone(second) and not gate.try_enter(late)
-    monkeypatch.setattr("spoolraft._gate.PATIENCE", 0)
+    gate.leave(first)
     assert gate.is_alone(second)
     gate.end_turn(second)
     assert gate.try_enter(late)
@@ -36,11 +36,12 @@ class Guarding(Preferences):
     """Marks the messages of the queue "guarded" as last attempts, which saves waiting for leases to expire."""
 
     loses_ends_of_guards = False
+    alone_ms = "3600000"
 
     def urlopen(self, method: str, url: str, redirect: bool = True, **options: Any) -> urllib3.BaseHTTPResponse:
         response = super().urlopen(method, url, redirect, **options)
         if "/queues/guarded/recv-batch" in url:
-            response.headers["Spoolraft-Guarded"] = "true"
+            response.headers["Spoolraft-Alone-Ms"] = self.alone_ms
         if self.loses_ends_of_guards and "/renew" in url and "Prefer" not in options["headers"]:
             raise urllib3.exceptions.ProtocolError("lost")
         return response
@@ -126,13 +127,25 @@ def test_a_guarded_message_waits_for_the_renewal_that_ends_its_guard(process: Pr
     until(lambda: process.started)
 
 
-def test_the_gate_stays_closed_for_a_limited_time(process: Process, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("spoolraft._gate.PATIENCE_IN_HASTE", 3600)
-    process.close_gate()
-    monkeypatch.setattr("spoolraft._gate.PATIENCE", 0)
+def test_a_guarded_message_that_misses_its_turn_runs_beside_the_others_and_does_not_count(process: Process) -> None:
+    process.pool.alone_ms = "1"
+    process.send("q", "first")
+    until(lambda: process.started)
+    process.send("guarded", "last")
     until(lambda: process.started == ["first", "last"])
-    monkeypatch.setattr("spoolraft._gate.PATIENCE_IN_HASTE", 0)
-    until(lambda: process.started == ["first", "last", "late"])
+    process.await_renewals()
+    assert "" not in process.pool.of("renew", "settle-batch")
+
+
+def test_a_guarded_message_stops_counting_before_the_gate_opens(process: Process) -> None:
+    process.pool.alone_ms = "1000"
+    process.send("guarded", "last")
+    until(lambda: process.started)
+    process.send("q", "late")
+    until(lambda: process.started == ["last", "late"])
+    counted = process.pool.of("renew").count("")
+    process.await_renewals()
+    assert process.pool.of("renew", "settle-batch").count("") == counted > 0
 
 
 def test_a_guarded_message_whose_lease_is_gone_opens_the_gate(process: Process) -> None:

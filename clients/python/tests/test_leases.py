@@ -62,6 +62,20 @@ def test_a_long_job_of_a_fast_worker_gets_the_full_lease(spool: Spool, monkeypat
     assert pauses == [1]
 
 
+def test_a_message_whose_lease_has_expired_starts_with_the_full_lease(
+    spool: Spool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("spoolraft._slots.Slots.is_fast", True)
+    monkeypatch.setattr("spoolraft._lease.BRIEF_PAUSE", 600)
+    spool.client.update_queue("q", leaseTimeoutSeconds=3600)
+    spool.client.send("q", "order")
+    spool.client.receive("q", lease=1)
+    lengths = []
+    with working(spool, lambda delivery: lengths.append(left(delivery))):
+        until(lambda: lengths)
+    assert lengths[0] > 1800
+
+
 @pytest.mark.parametrize("timeout", [3600, 0])
 def test_a_purge_reaches_a_handler_however_long_its_lease_is(
     spool: Spool, timeout: int, monkeypatch: pytest.MonkeyPatch
@@ -86,7 +100,7 @@ def test_one_request_renews_several_leases_and_tells_their_deadlines(spool: Spoo
     deliveries = spool.client.receive_batch("q", 2)
     pool = Preferences()
     client = spool.connect(pool=pool, prefer_leader=False)
-    deadlines = Renewer(client._transport, client._requests, 7200)._renew(deliveries, keep_guard=True)
+    deadlines = Renewer(client._transport, client._requests, 7200)._renew(deliveries, counts=False)
     assert deadlines == [pytest.approx(time.monotonic() + 7200, abs=600)] * 2
     assert pool.seen == [("settle-batch", "guard-last-attempt")]
 
@@ -108,7 +122,7 @@ def test_the_remaining_time_is_that_of_the_first_lease_that_expires(
 ) -> None:
     client = Client(scripted((200, headers, json.dumps({"items": RENEWED}).encode())).url, "test")
     deliveries = [Delivery("1-1", b"", "lease") for _ in RENEWED]
-    error, *deadlines = Renewer(client._transport, client._requests, None)._renew(deliveries, keep_guard=True)
+    error, *deadlines = Renewer(client._transport, client._requests, None)._renew(deliveries, counts=False)
     assert error.kind == "stale_token"
     assert [deadline - time.monotonic() for deadline in deadlines] == pytest.approx(expected, abs=600)
 

@@ -14,6 +14,8 @@ export class Lease {
   due = 0;
   /** It is left to expire unless this is reset in time. */
   suspended = false;
+  /** Its expiry can fail a last attempt. */
+  counts = false;
   /** How long the last response may have waited in a buffer, and so how much earlier the lease may end. */
   age = 0;
   /** How long a full lease lasts. It has the usual length until a response reports one. */
@@ -69,6 +71,7 @@ export class Lease {
 export class Renewer {
   readonly leases = new Set<Lease>();
   closed = false;
+  #round: Promise<void> | undefined;
 
   constructor(
     private readonly transport: Transport,
@@ -79,26 +82,36 @@ export class Renewer {
   /** Renews until `closed` is set. */
   async run(onError?: (error: SpoolraftError) => void): Promise<void> {
     for (; !this.closed; await sleep(TICK)) {
-      const time = now();
-      const ready = [...this.leases].filter((lease) => !lease.suspended && lease.earliest <= time && !lease.lost);
-      if (!ready.some((lease) => lease.due <= time)) continue;
-      let failure: SpoolraftError | undefined;
-      for (const [lease, error] of await this.#renew(ready, this.terms)) {
-        const mayRecover = !leaseIsGone(error) && this.leases.has(lease);
-        if (mayRecover && lease.noteFailure()) failure = error;
+      for (const counts of [false, true]) {
+        this.#round = this.#renewDue(counts, onError);
+        await this.#round;
       }
-      if (failure) onError?.(failure);
     }
   }
 
-  /** Renews a lease at once and without its guard, so that the attempt counts. It returns the error if it cannot. */
-  async unguard(lease: Lease): Promise<SpoolraftError | undefined> {
-    const errors = await this.#renew([lease], { leaseMs: this.terms.leaseMs });
-    return errors.get(lease);
+  /** Renews a lease at once, and sets whether this and the later renewals make a last attempt count. */
+  async renewAs(lease: Lease, counts: boolean): Promise<void> {
+    lease.counts = counts;
+    await this.#round; // It could undo the new terms.
+    await this.#renew([lease], counts);
+  }
+
+  async #renewDue(counts: boolean, onError?: (error: SpoolraftError) => void): Promise<void> {
+    const time = now();
+    const isReady = (lease: Lease) => !lease.suspended && lease.earliest <= time && !lease.lost;
+    const ready = [...this.leases].filter((lease) => lease.counts === counts && isReady(lease));
+    if (!ready.some((lease) => lease.due <= time)) return;
+    let failure: SpoolraftError | undefined;
+    for (const [lease, error] of await this.#renew(ready, counts)) {
+      const mayRecover = !leaseIsGone(error) && this.leases.has(lease);
+      if (mayRecover && lease.noteFailure()) failure = error;
+    }
+    if (failure) onError?.(failure);
   }
 
   /** Moves the deadlines, and returns the errors of the leases that were not renewed. */
-  async #renew(leases: Lease[], terms: Terms): Promise<Map<Lease, SpoolraftError>> {
+  async #renew(leases: Lease[], counts: boolean): Promise<Map<Lease, SpoolraftError>> {
+    const terms = counts ? { leaseMs: this.terms.leaseMs } : this.terms;
     const limits = {
       lastStart: () => leases.reduce((last, lease) => Math.max(last, this.leases.has(lease) ? lease.deadline : 0), 0),
       end: () => (this.closed ? 0 : Infinity),

@@ -54,8 +54,8 @@ export interface Grant {
   took: number;
   /** The queue has its own retry backoff. */
   queueBackoff: boolean;
-  /** Its only item is a suspect on its last attempt. */
-  guarded: boolean;
+  /** For how long its only item, a last attempt, may hold up other jobs in order to run alone. */
+  aloneMs: number;
 }
 
 function segment(what: string, name: string): string {
@@ -368,8 +368,8 @@ function readGrant(response: Response): Grant {
   );
   const deadlines = items.map((item) => leaseDeadline(response, item.leaseExpiresAt));
   const queueBackoff = response.headers["spooler-retry-backoff"] === "true";
-  const guarded = response.headers["spoolraft-guarded"] === "true";
-  return { items, deadlines, took, queueBackoff, guarded };
+  const aloneMs = Number(response.headers["spoolraft-alone-ms"] ?? 0);
+  return { items, deadlines, took, queueBackoff, aloneMs };
 }
 
 /** Uses only the server's clock, because the client's may differ. */

@@ -13,14 +13,14 @@ const isUnguard = (request) => routeOf(request) === "renew" && !request.headers.
  * Returns a spool with a second queue, "suspects", whose messages a proxy calls guarded. `intercept` sees each request
  * first, and may return a status and an error kind with which to refuse it.
  */
-async function withSuspects(t, intercept = () => {}) {
+async function withSuspects(t, intercept = () => {}, aloneMs = 3_600_000) {
   const spool = await withQueue(t);
   await spool.client.createQueue("suspects");
   const { url, requests } = await scripted(t, async (request, response) => {
     const refusal = await intercept(request);
     if (refusal) return response.writeHead(refusal.status).end(JSON.stringify({ message: "No.", kind: refusal.kind }));
     const { status, headers, body } = await forward(spool, request);
-    if (request.url.includes("/suspects/")) headers["spoolraft-guarded"] = "true";
+    if (request.url.includes("/suspects/")) headers["spoolraft-alone-ms"] = aloneMs;
     response.writeHead(status, headers).end(body);
   });
   const started = [];
@@ -49,26 +49,6 @@ async function withSuspects(t, intercept = () => {}) {
 }
 
 describe("the gate", { concurrency: true }, () => {
-  test("holds nothing up for longer than its patience, which is then shorter", async () => {
-    const gate = new Gate(10, 10);
-    const events = [];
-    const lineUp = (name) => {
-      const onAlone = () => {
-        events.push(name);
-        gate.begin(turn);
-        gate.enter();
-      };
-      const turn = { onAlone };
-      gate.lineUp(turn);
-    };
-    gate.enter();
-    lineUp("first");
-    lineUp("second");
-    assert.deepEqual([gate.closed, events], [true, []]);
-    await new Promise((resolve) => gate.whenOpen(resolve));
-    assert.deepEqual([gate.closed, events], [false, ["first", "second"]]);
-  });
-
   test("calls guarded jobs one at a time, and skips those that have left", () => {
     const gate = new Gate();
     const called = [];
@@ -156,21 +136,42 @@ describe("the gate", { concurrency: true }, () => {
       spool.finish("next");
     });
 
-    for (const refusal of [
-      { status: 410, kind: "stale_token" },
-      { status: 403, kind: "forbidden" },
-    ]) {
-      test(`does not start a guarded job whose renewal gets a ${refusal.status}, and opens again`, async (t) => {
-        const spool = await withSuspects(t, (request) => isUnguard(request) && refusal);
-        const guarding = spool.work("suspects");
-        spool.work("q");
-        await spool.client.send("suspects", "suspect");
-        await until(() => guarding.errors.length > 0);
-        await spool.client.send("q", "next");
-        await until(() => spool.started.length > 0);
-        assert.deepEqual(spool.started, ["next"]);
-        spool.finish("next");
-      });
-    }
+    test("does not start a guarded job whose lease is gone, and opens again", async (t) => {
+      const spool = await withSuspects(t, (request) => isUnguard(request) && { status: 410, kind: "stale_token" });
+      const guarding = spool.work("suspects");
+      spool.work("q");
+      await spool.client.send("suspects", "suspect");
+      await until(() => guarding.errors.length > 0);
+      await spool.client.send("q", "next");
+      await until(() => spool.started.length > 0);
+      assert.deepEqual(spool.started, ["next"]);
+      spool.finish("next");
+    });
+
+    test("runs a guarded job that misses its turn beside the others, where it does not count", async (t) => {
+      const spool = await withSuspects(t, undefined, 1);
+      spool.work("q", { leaseMs: 2000 });
+      spool.work("suspects", { leaseMs: 2000 });
+      await spool.hold("q", "running");
+      await spool.hold("suspects", "suspect");
+      await until(() => spool.started.length === 2);
+      assert(!spool.requests.some(isUnguard));
+      spool.finish("running");
+      spool.finish("suspect");
+    });
+
+    test("guards a job again before it opens", async (t) => {
+      const spool = await withSuspects(t, undefined, 1);
+      spool.work("q");
+      spool.work("suspects");
+      await spool.client.send("suspects", "suspect");
+      await until(() => spool.started.length === 1);
+      await spool.client.send("q", "next");
+      await until(() => spool.started.length === 2);
+      const renewals = spool.requests.filter((request) => routeOf(request) === "renew");
+      assert.deepEqual(renewals.slice(0, 2).map(isUnguard), [true, false]);
+      spool.finish("suspect");
+      spool.finish("next");
+    });
   });
 });

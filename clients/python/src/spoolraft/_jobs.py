@@ -51,6 +51,12 @@ class Options:
     backoff: Callable[[Delivery, BaseException], float] | None
 
 
+def _may_outlast_brief_lease(delivery: Delivery) -> bool:
+    """A handler that holds the interpreter lock blocks its renewals, which may be why the previous lease expired."""
+    follows_expiry = delivery.retries > 0 and not delivery.reason
+    return follows_expiry and delivery._state.brief
+
+
 class Jobs:
     """The messages that one worker holds. `fail` ends the worker, and may block. `around` enters the middleware."""
 
@@ -99,8 +105,10 @@ class Jobs:
         return self.takes_work and not delivery._state.lost
 
     def _start_handler(self, delivery: Delivery) -> None:
-        if delivery._state.guarded:
+        if delivery._state.alone_for:
             steps = self._start_alone(delivery)
+        elif _may_outlast_brief_lease(delivery):
+            steps = self._start_with_full_lease(delivery)
         elif self._may_start(delivery) and self._gate.try_enter(delivery):
             steps = self._call_handler(delivery)
         else:
@@ -113,21 +121,44 @@ class Jobs:
         else:
             yield from self._give_back(delivery)
 
-    def _start_alone(self, delivery: Delivery) -> Steps:
-        """A guarded attempt begins to count only once no other handler of the process can crash it."""
-        self._report(f"other jobs wait while message {delivery.id} has its last attempt", logging.INFO)
-        self._gate.line_up(delivery)
-        if (yield from self._await_start(delivery, lambda: self._gate.is_alone(delivery))):
-            self._renewer.end_guard(delivery)
-            if (yield from self._await_start(delivery, lambda: not delivery._state.guarded)):
-                self._gate.enter(delivery)
-                yield from self._call_handler(delivery)
-                return
-        yield from self._give_back(delivery)
+    def _start_with_full_lease(self, delivery: Delivery) -> Steps:
+        yield from self._renewer.renew_as(delivery, counts=False)
+        yield from self._start_when_open(delivery)
 
-    def _await_start(self, delivery: Delivery, is_ready: Callable[[], bool]) -> Generator[None, None, bool]:
-        """Reports whether a message became ready while it could still be started."""
-        while self._may_start(delivery):
+    def _start_alone(self, delivery: Delivery) -> Steps:
+        """A last attempt counts only while no other handler can crash it. If it misses its turn, it runs beside them."""
+        alone_for = delivery._state.alone_for
+        self._report(
+            f"other jobs wait up to {alone_for:g}s while message {delivery.id} has its last attempt", logging.INFO
+        )
+        end = time.monotonic() + alone_for
+        self._gate.line_up(delivery)
+        is_alone = yield from self._await_start(delivery, lambda: self._gate.is_alone(delivery), end)
+        if not is_alone:
+            self._gate.end_turn(delivery)
+            yield from self._start_when_open(delivery)
+            return
+        yield from self._renewer.renew_as(delivery, counts=True)
+        if not self._may_start(delivery):
+            yield from self._give_back(delivery)
+            return
+        self._gate.enter(delivery)
+        limit = self._limit_turn(delivery, end)
+        for _ in self._call_handler(delivery):
+            next(limit, None)
+            yield
+
+    def _limit_turn(self, delivery: Delivery, end: float) -> Steps:
+        while time.monotonic() < end:
+            yield
+        yield from self._renewer.renew_as(delivery, counts=False)
+        self._gate.end_turn(delivery)
+
+    def _await_start(
+        self, delivery: Delivery, is_ready: Callable[[], bool], end: float = math.inf
+    ) -> Generator[None, None, bool]:
+        """Reports whether a message became ready before `end`, while it could still be started."""
+        while self._may_start(delivery) and time.monotonic() < end:
             if is_ready():
                 return True
             yield
@@ -275,7 +306,6 @@ class Jobs:
             if running_for > max(self._usual_limit(delivery), 2 * logged_after):
                 logged_after = running_for
                 self._report(f"the handler of message {delivery.id} has been running for {running_for:.0f}s")
-            self._gate.limit_turn(delivery, handling.started_at)
             if now >= end:
                 state.cancel("timeout" if end == timeout_at else "shutdown")
             if state.cancel_reason:

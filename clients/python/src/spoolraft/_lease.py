@@ -4,14 +4,14 @@ import contextlib
 import math
 import threading
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from ._batch import Batch, Item, Outcomes
 from ._errors import Error, OutcomeUnknown
 from ._log import describe
 from ._messages import Delivery
-from ._requests import Requests, keeping_guard, lease_remaining
+from ._requests import Requests, guarding, lease_remaining
 from ._state import LEASE_GONE
 from ._steps import TICK, Steps, run
 from ._threads import start_thread
@@ -51,9 +51,10 @@ class _Renewal:
     """The next renewal of a lease."""
 
     delivery: Delivery
-    keeps_guard: bool = True
+    counts: bool = False  # an expiry of the lease can fail a last attempt
     earliest: float = 0
     due: float = 0
+    was_tried: bool = False
     is_failing: bool = False  # the previous one has failed
 
     def wait(self, pause: float) -> None:
@@ -61,9 +62,12 @@ class _Renewal:
         self.earliest = now + pause / 2
         self.due = now + pause
 
+    @property
+    def is_needed(self) -> bool:
+        return not self.delivery._state.lost and not self.delivery._state.settled
+
     def is_ready(self, now: float) -> bool:
-        state = self.delivery._state
-        return self.earliest <= now and not state.lost and not state.settled
+        return self.earliest <= now and self.is_needed
 
 
 class Renewer:
@@ -95,9 +99,15 @@ class Renewer:
             renewal.wait(min(state.surely_left / 3, BRIEF_PAUSE if state.brief else LONGEST_PAUSE))
         self._leases[delivery] = renewal
 
-    def end_guard(self, delivery: Delivery) -> None:
-        """Renews a lease so that its attempt counts. The lease is no longer `guarded` once that has succeeded."""
-        self._leases[delivery] = _Renewal(delivery, keeps_guard=False)
+    def renew_as(self, delivery: Delivery, *, counts: bool) -> Iterator[None]:
+        """Renews a lease at once, and sets whether its last attempt counts from now on. Yields until that was tried."""
+        if delivery not in self._leases:
+            return
+        renewal = _Renewal(delivery, counts)
+        self._leases[delivery] = renewal
+        while not renewal.was_tried and renewal.is_needed:
+            yield
+            delivery._state.check()
 
     def remove(self, delivery: Delivery) -> None:
         self._leases.pop(delivery, None)
@@ -106,21 +116,22 @@ class Renewer:
     def run(self) -> None:
         """Renews until `closed` is set."""
         while not self.closed.wait(TICK):
-            self._renew_due(keep_guard=True)
-            self._renew_due(keep_guard=False)
+            self._renew_due(counts=False)
+            self._renew_due(counts=True)
 
-    def _renew_due(self, *, keep_guard: bool) -> None:
+    def _renew_due(self, *, counts: bool) -> None:
         now = time.monotonic()
-        ready = [r for r in self._leases.copy().values() if r.keeps_guard == keep_guard and r.is_ready(now)]
+        ready = [r for r in self._leases.copy().values() if r.counts == counts and r.is_ready(now)]
         if not any(renewal.due <= now for renewal in ready):
             return
         stopwatch = Stopwatch()
-        results = self._renew([renewal.delivery for renewal in ready], keep_guard=keep_guard)
+        results = self._renew([renewal.delivery for renewal in ready], counts=counts)
         for renewal, result in zip(ready, results, strict=True):
             if not isinstance(result, Error):
                 self._note_success(renewal, result, stopwatch.elapsed)
             elif renewal.delivery in self._leases:
                 self._note_failure(renewal, result)
+            renewal.was_tried = True
 
     def _note_success(self, renewal: _Renewal, deadline: float, age: float) -> None:
         """A response that tells no deadline leaves the length that is known, so a short lease is still kept."""
@@ -129,9 +140,6 @@ class Renewer:
         state.age = age
         if deadline < math.inf:
             state.full_length = deadline - time.monotonic()
-        if not renewal.keeps_guard:
-            state.guarded = False
-        renewal.keeps_guard = True  # it shares requests with the others again
         renewal.is_failing = False
         renewal.wait(min(state.full_length / 3, LONGEST_PAUSE))
 
@@ -144,7 +152,7 @@ class Renewer:
             self._on_error(renewal.delivery, error)
         renewal.is_failing = True
 
-    def _renew(self, deliveries: Sequence[Delivery], *, keep_guard: bool) -> list[float | Error]:
+    def _renew(self, deliveries: Sequence[Delivery], *, counts: bool) -> list[float | Error]:
         """Returns the new deadlines."""
         patience = failover_within(min(d._state.deadline for d in deliveries))
 
@@ -156,7 +164,7 @@ class Renewer:
             return Pace(self._transport, last_start, patience)
 
         def with_preference[T](request: Request[T]) -> Request[T]:
-            return keeping_guard(request) if keep_guard else request
+            return request if counts else guarding(request)
 
         def batch(part: Sequence[Item]) -> Request[Outcomes]:
             return with_preference(self._requests.renew_batch([deliveries[item.index] for item in part], self._length))

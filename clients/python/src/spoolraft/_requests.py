@@ -304,8 +304,8 @@ def _repeatable[T](request: Request[T]) -> Request[T]:
     return replace(request, query={"repeatable": "true"})
 
 
-def keeping_guard[T](renewal: Request[T]) -> Request[T]:
-    """Any other renewal ends the guard of a last attempt."""
+def guarding[T](renewal: Request[T]) -> Request[T]:
+    """Any other renewal makes a last attempt count."""
     return replace(renewal, headers={**renewal.headers, "Prefer": GUARD})
 
 
@@ -403,12 +403,12 @@ def _read_deliveries(response: Response, *, brief: bool) -> list[Delivery]:
     if response.status == 204:
         return []
     backoff = response.headers.get("Spooler-Retry-Backoff") == "true"
-    guarded = response.headers.get("Spoolraft-Guarded") == "true"
+    alone_for = int(response.headers.get("Spoolraft-Alone-Ms", 0)) / 1000
     full_length = math.inf if brief else lease_remaining(response.headers)
     deadline = _lease_deadline(response)
 
     def state_of(item: Json) -> LeaseState:
-        return LeaseState(deadline if "leaseExpiresAt" in item else math.inf, backoff, full_length, brief, guarded)
+        return LeaseState(deadline if "leaseExpiresAt" in item else math.inf, backoff, full_length, brief, alone_for)
 
     return [decode_delivery(item, state_of(item)) for item in response.json()["items"]]
 

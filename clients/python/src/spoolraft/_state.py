@@ -22,7 +22,7 @@ class LeaseState:
     queue_backoff: bool = False  # the queue has its own retry backoff
     full_length: float = math.inf  # of a lease that is not brief, as far as a response has told
     brief: bool = False  # its receive asked for a brief lease
-    guarded: bool = False  # it is a last attempt that a crash cannot fail yet
+    alone_for: float = 0  # for how long this last attempt may hold up other jobs in order to run alone
     settled: bool = False
     age: float = 0  # how long the last response may have waited in a buffer, and so how much earlier the lease may end
     duplicate: Error | None = None  # says that an ack-and-send found its message stored already

@@ -62,7 +62,7 @@ interface Job {
   index: number;
   /** It was leased beyond the idle handlers. */
   prefetched: boolean;
-  offer: Board & { at: number; queueBackoff: boolean; guarded: boolean };
+  offer: Board & { at: number; queueBackoff: boolean; aloneMs: number };
   startedAt?: number;
   overrun?: Overrun;
   cancelled?: CancelReason;
@@ -195,8 +195,8 @@ export class Engine {
       for (const job of message.jobs) void this.#conclude(job, { op: "ack" });
     } else if (message.type === "verdict") {
       void this.#conclude(message.job, message.verdict);
-    } else if (message.type === "unguard") {
-      void this.#unguard(message.job);
+    } else if (message.type === "renewAs") {
+      void this.#renewAs(message.job, message.counts);
     } else if (message.type === "pause") {
       this.#pausedUntil = Math.max(this.#pausedUntil, now() + message.ms);
       this.#inspectAll(now());
@@ -275,12 +275,12 @@ export class Engine {
   }
 
   /** The first `count` messages are for handlers that are idle. */
-  #offer({ items, took, queueBackoff, guarded }: Grant, leases: Lease[], count: number): void {
+  #offer({ items, took, queueBackoff, aloneMs }: Grant, leases: Lease[], count: number): void {
     this.#batch.fit(items.length, took);
     this.#prefetch.noteResponse(items.length, count);
     this.#occupying += items.length;
     const board = newBoard(items.length);
-    const offer = { ...board, at: now(), queueBackoff, guarded };
+    const offer = { ...board, at: now(), queueBackoff, aloneMs };
     const firstJob = this.#nextJob;
     for (const [index, { id, retries }] of items.entries()) {
       const prefetched = index >= count;
@@ -288,21 +288,15 @@ export class Engine {
       this.#jobs.set(job.number, job);
       this.#inspect(job, offer.at);
     }
-    this.#post({ type: "offer", firstJob, items, board, guarded });
+    this.#post({ type: "offer", firstJob, items, board, aloneMs });
   }
 
-  /** Lets a guarded job start once its attempt counts. If the cluster refuses that, the message goes back. */
-  async #unguard(number: number): Promise<void> {
+  async #renewAs(number: number, counts: boolean): Promise<void> {
     const job = this.#jobs.get(number);
     if (!job) return;
-    const error = await this.#renewer.unguard(job.lease);
-    if (!error) return this.#post({ type: "unguarded", job: number });
-    const endedOtherwise = job.lease.lost || !this.#jobs.has(number);
-    if (endedOtherwise) return;
-    this.#warn(`The last attempt at message ${job.id} could not begin, so it goes back to its queue`, error);
-    if (claim(job.offer.stages, job.index, Stage.withdrawn)) {
-      await this.#conclude(number, { op: "release", holdMs: ERROR_PAUSE });
-    }
+    await this.#renewer.renewAs(job.lease, counts);
+    this.#inspectAll(now()); // A job whose lease is gone must not start.
+    this.#post({ type: "renewed", job: number, counts });
   }
 
   #watch(): void {
@@ -431,7 +425,7 @@ export class Engine {
       await this.#settleUnsuccessful(job, verdict);
       this.#freeSlot(job, timeOrigin + now());
     }
-    const isAwaited = verdict.op !== "ack" || job.offer.guarded;
+    const isAwaited = verdict.op !== "ack" || job.offer.aloneMs > 0;
     if (isAwaited) this.#post({ type: "settled", job: number });
     this.#renewer.leases.delete(job.lease);
     this.#changed();

@@ -40,8 +40,8 @@ export interface Verdict {
 export type ToEngine =
   | { type: "succeeded"; jobs: number[] }
   | { type: "verdict"; job: number; verdict: Verdict }
-  /** A guarded job has its turn at the gate, and starts once its attempt counts. */
-  | { type: "unguard"; job: number }
+  /** A last attempt begins or ceases to run alone, and so to count. */
+  | { type: "renewAs"; job: number; counts: boolean }
   /** A handler has said "not now". */
   | { type: "pause"; ms: number }
   | { type: "stop" | "abort" | "pong" };
@@ -75,15 +75,15 @@ export interface Offer {
   firstJob: number;
   items: Received[];
   board: Board;
-  /** Its only job is a suspect on its last attempt. */
-  guarded: boolean;
+  /** For how long its only job, a last attempt, may hold up the others in order to run alone. */
+  aloneMs: number;
 }
 
 export type FromEngine =
   | Offer
-  /** A job that was guarded or did not succeed has been settled, which frees its slot and its place at the gate. */
+  /** A job that had a turn or did not succeed has been settled, which frees its slot and its place at the gate. */
   | { type: "settled"; job: number }
-  | { type: "unguarded"; job: number }
+  | { type: "renewed"; job: number; counts: boolean }
   | { type: "overrun"; text: string }
   | { type: "cancel"; job: number; why: CancelReason }
   | { type: "warning"; text: string; cause?: PackedError }

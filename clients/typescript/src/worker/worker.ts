@@ -63,7 +63,7 @@ export class Worker<P extends object = AnyPayloads, Q extends Name<P> = Name<P>>
   readonly #admission = new Admission({
     start: (offer, index) => void this.#start(offer, index),
     skip: (job) => this.#slots?.free(job),
-    unguard: (job) => this.#post({ type: "unguard", job }),
+    renewAs: (job, counts) => this.#post({ type: "renewAs", job, counts }),
   });
   readonly #succeeded: number[] = [];
   #port: MessagePort | undefined;
@@ -168,17 +168,18 @@ export class Worker<P extends object = AnyPayloads, Q extends Name<P> = Name<P>>
   #onMessage(message: FromEngine): void {
     switch (message.type) {
       case "offer":
-        if (message.guarded) {
-          log("info", this.#plan.queue, `Other jobs wait while message ${message.items[0].id} has its last attempt.`);
+        if (message.aloneMs > 0) {
+          const text = `Other jobs wait up to ${message.aloneMs / 1000} s while message ${message.items[0].id} has its last attempt.`;
+          log("info", this.#plan.queue, text);
         }
         this.#slots?.add(message);
         break;
       case "settled":
-        this.#admission.noteSettled(message.job);
+        this.#admission.endTurn(message.job);
         this.#slots?.free(message.job);
         break;
-      case "unguarded":
-        this.#admission.noteUnguarded(message.job);
+      case "renewed":
+        this.#admission.noteRenewed(message.job, message.counts);
         break;
       case "overrun":
         log("warn", this.#plan.queue, message.text);

@@ -1,0 +1,60 @@
+package httpapi
+
+import (
+	"strconv"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// With these values of the Prefer header, a worker limits what its crash costs.
+const (
+	preferBrief = "brief-lease"
+	preferGuard = "guard-last-attempt"
+
+	briefLeaseSeconds = 25
+)
+
+// wantsGuard reports whether a receive or a renewal gets [fsm.Command.Guard]. A preference may be ignored, so workers
+// keep running during a held upgrade.
+func (c *request) wantsGuard() bool {
+	return c.prefers(preferGuard) && c.s.broker.Rules() >= fsm.GuardedAttempts
+}
+
+// leaseSeconds returns the length of a receive's leases, or 0 for the queue's lease timeout.
+func (c *request) leaseSeconds() uint32 {
+	wantsBrief := c.query.leaseSeconds == 0 && c.prefers(preferBrief)
+	if wantsBrief && suitsBriefLeases(c.s.broker.QueueSettings(c.spool, c.queue)) {
+		return briefLeaseSeconds
+	}
+	return uint32(c.query.leaseSeconds)
+}
+
+// suitsBriefLeases reports whether a queue's messages would return sooner. Without a retry, they would only fail sooner.
+func suitsBriefLeases(s fsm.Settings) bool {
+	retries := s.UnlimitedRetries || s.MaxRetries > 0
+	return retries && s.LeaseTimeoutSeconds > briefLeaseSeconds
+}
+
+// headerAlone says for how many milliseconds a worker should hold up its other jobs, so that a last attempt runs alone.
+const headerAlone = "Spoolraft-Alone-Ms"
+
+// aloneMs has that time for a regular last attempt, and for each that the guard has added. It grows until a job that
+// kills its worker only after a while does so alone.
+var aloneMs = [...]int{2_000, 20_000, 200_000, 3_600_000}
+
+// setAlone sets [headerAlone] if the only message of a response may have killed a worker, and has no retry left.
+func (c *request) setAlone(retries uint32, reason string) {
+	if retries == 0 || !c.wantsGuard() {
+		return
+	}
+	s := c.s.broker.QueueSettings(c.spool, c.queue)
+	isGuarded := !s.UnlimitedRetries && s.MaxRetries > 0 && retries >= s.MaxRetries
+	if !isGuarded {
+		return
+	}
+	added := int(retries - s.MaxRetries)
+	followsExpiry := added > 0 || reason == "" // Workers give a reason with every nack.
+	if followsExpiry {
+		c.set(headerAlone, strconv.Itoa(aloneMs[min(added, len(aloneMs)-1)]))
+	}
+}

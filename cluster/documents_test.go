@@ -1,8 +1,11 @@
 package cluster
 
 import (
+	"fmt"
 	"testing"
 	"time"
+
+	"github.com/hashicorp/raft"
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/test/support/await"
@@ -34,6 +37,31 @@ func TestEveryNodeSignalsAChangedDocument(t *testing.T) {
 			})
 		}
 	})
+}
+
+// Raft tells the followers of an idle cluster of a commit only after its CommitTimeout. The links have no delay and
+// time is virtual, so only a timer can make a change take that long.
+func TestAChangeSpreadsWithoutRaftsCommitTimeout(t *testing.T) {
+	for _, voters := range []int{3, 5} {
+		runVirtual(t, fmt.Sprint(voters, " voters"), func(t *testing.T) {
+			c := newCluster(t, voters, nil)
+			makeQueue(t, c.leader(), "q")
+			c.settled()
+			for _, n := range c.nodes {
+				began := time.Now()
+				r := mustDo(t, n, fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.ChannelDocument, Name: "in", Payload: "{}"})
+				uninformed := n.Uninformed(within(t))
+				if took := time.Since(began); len(uninformed) > 0 || took >= raft.DefaultConfig().CommitTimeout {
+					t.Errorf("a change at %s took %v, and has not reached %v", name(n), took, uninformed)
+				}
+				for _, other := range c.nodes {
+					if documents, _ := other.Documents(fsm.ChannelDocument); len(documents) != 1 || documents[0].Version != r.Version {
+						t.Errorf("after version %d at %s, %s has %+v", r.Version, name(n), name(other), documents)
+					}
+				}
+			}
+		})
+	}
 }
 
 // A message that arrives through a channel wakes a long poll, as any other message does. A channel stores

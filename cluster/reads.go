@@ -22,6 +22,9 @@ const maxHeavyReads = 8 // limits concurrent expensive queries, each of which ho
 
 // Read runs a linearizable query: it sees every change that was acknowledged before the read
 // began. A read changes nothing, so any error wraps [fsm.ErrNotApplied] or [fsm.ErrClosed].
+//
+// A read also makes the leader send its commit index to the followers at once. The caller can therefore
+// wait for any node to reach the result's applied index, even if no further entry follows.
 func (n *Node) Read(ctx context.Context, q fsm.Query) (fsm.QueryResult, error) {
 	ctx, cancel := n.withDeadline(ctx)
 	defer cancel()
@@ -105,6 +108,7 @@ func (n *Node) readOnce(ctx context.Context, q *fsm.Query, a *fsm.QueryResult) e
 		if !n.confirmer.Await(ctx) {
 			return fsm.ErrNoLeader
 		}
+		defer n.transport.AnnounceCommit()
 		return n.readLocal(ctx, q, a)
 	}
 	l := n.leaderLink()

@@ -133,6 +133,7 @@ func (s *server) query(f peer.Frame) error {
 			q.Abandoned = func() bool { return ctx.Err() != nil }
 			var a fsm.QueryResult
 			s.n.readState(&q, &a)
+			s.n.transport.AnnounceCommit()
 			switch {
 			case ctx.Err() != nil:
 				s.Respond(f.ID, peer.FrameQueryResult, nil) // The query timed out. The peer treats an empty response as [fsm.ErrNoLeader].

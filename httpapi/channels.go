@@ -148,8 +148,8 @@ func putDocument(c *request) *problem {
 		return p
 	}
 	if c.op.documentKind == fsm.ChannelDocument {
+		c.awaitSpread() // This comes first, because its read makes the leader tell this node of the commit.
 		c.s.channels.Await(c.document, result.Version)
-		c.awaitSpread()
 	}
 	if getDocument(c) != nil {
 		// The change was applied, but reading it back failed. Do not send the read's own error response, because

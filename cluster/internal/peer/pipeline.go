@@ -30,6 +30,13 @@ type pipeline struct {
 	close    sync.Once
 	rejected bool // whether the follower rejected a request; guarded by t.notices.mu
 
+	// turn is a lock on w and tail. It is a channel, because its holder may wait for the network or the disk.
+	turn chan struct{}
+	// tail is a request without entries that continues the last one sent, and has the same commit index.
+	tail raft.AppendEntriesRequest
+	// announce asks [pipeline.runAnnouncements] to send the commit index.
+	announce chan struct{}
+
 	mu      sync.Mutex
 	pending []*sentAppend // requests without a response, oldest first
 }
@@ -65,10 +72,21 @@ func (t *Transport) newPipeline(follower raft.ServerID, conn net.Conn) *pipeline
 	p := &pipeline{
 		t: t, follower: follower, conn: conn, w: bufio.NewWriterSize(conn, appendBufferBytes),
 		answered: make(chan raft.AppendFuture, 1), closed: make(chan struct{}),
+		turn: make(chan struct{}, 1), announce: make(chan struct{}, 1),
 	}
 	_ = p.w.WriteByte(appendStreamMark) // This byte identifies the connection as an append stream. It is buffered, and is sent with the first request.
+	t.pipelines.Store(p, nil)
 	go p.readResponses()
+	go p.runAnnouncements()
 	return p
+}
+
+func (p *pipeline) takeTurn() { p.turn <- struct{}{} }
+func (p *pipeline) endTurn()  { <-p.turn }
+
+// mayStillSend reports whether this node has neither left the term nor given up its leadership.
+func (p *pipeline) mayStillSend(term uint64) bool {
+	return !p.t.deposed(term) && !p.t.HasResigned(term)
 }
 
 // AppendEntries implements raft.AppendPipeline. It delivers the response only through [pipeline.Consumer].
@@ -78,7 +96,9 @@ func (t *Transport) newPipeline(follower raft.ServerID, conn net.Conn) *pipeline
 // pipeline therefore keeps sending until the end of the log. On return, a.Entries holds the last entries
 // that were sent, because Raft computes the follower's next index from them.
 func (p *pipeline) AppendEntries(a *raft.AppendEntriesRequest, _ *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
-	if p.t.deposed(a.Term) || p.t.HasResigned(a.Term) {
+	p.takeTurn()
+	defer p.endTurn()
+	if !p.mayStillSend(a.Term) {
 		return nil, errDeposed
 	}
 	var end uint64
@@ -123,8 +143,10 @@ func (p *pipeline) read(first, last, term uint64) (entries []*raft.Log, err erro
 }
 
 func (p *pipeline) send(a raft.AppendEntriesRequest) error {
-	last, _ := lastOf(&a)
+	last, lastTerm := lastOf(&a)
 	a.LeaderCommitIndex = p.t.config.FsyncedUpTo(min(a.LeaderCommitIndex, last))
+	p.tail = a
+	p.tail.PrevLogEntry, p.tail.PrevLogTerm, p.tail.Entries = last, lastTerm, nil
 	s := &sentAppend{
 		request: a, start: time.Now(),
 		timeout: p.t.config.Timeout + time.Duration(dataBytes(a.Entries))*time.Second/minBytesPerSecond,
@@ -216,6 +238,7 @@ func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.answered }
 // Close implements raft.AppendPipeline.
 func (p *pipeline) Close() error {
 	p.close.Do(func() {
+		p.t.pipelines.Delete(p)
 		close(p.closed)
 		p.endConsumer()
 	})

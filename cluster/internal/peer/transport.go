@@ -88,6 +88,7 @@ type Transport struct {
 
 	resigned   atomic.Uint64 // the last term whose leadership this node has given up
 	notices    notices
+	pipelines  sync.Map // has each open *pipeline as a key
 	heartbeats sync.Map // the latest *sentHeartbeat of each distant follower, by raft.ServerID
 	bandwidths sync.Map // the *health.Meter of the link to each follower, by member.ID
 }

@@ -22,7 +22,9 @@ const (
 	confirmTimeout = time.Second
 	// spreadTimeout is how long a reachable member may take to apply a change of permissions.
 	spreadTimeout = 2 * time.Second
-	spreadPoll    = 5 * time.Millisecond
+	// A member usually applies a change within the first pause between two pings. Later pauses double.
+	firstSpreadPause = time.Millisecond
+	maxSpreadPause   = 8 * time.Millisecond
 )
 
 // emptyQuery costs nothing, and works in every state. Its answer has only a code and the applied index.
@@ -84,10 +86,10 @@ func (c *Checker) Uninformed(ctx context.Context) (nodes []string) {
 	defer cancel()
 	behind := append([]member.ID{c.cfg.Raft.Self()}, c.cfg.Raft.Peers()...)
 	if a, err := c.cfg.Read(ctx, emptyQuery); err == nil {
-		for waiting := true; waiting; {
+		for waiting, pause := true, firstSpreadPause; waiting; pause = min(2*pause, maxSpreadPause) {
 			c.cfg.Mesh.Refresh(ctx, behind)
 			behind = slices.DeleteFunc(behind, func(id member.ID) bool { return c.appliedBy(id) >= a.AppliedIndex })
-			waiting = slices.ContainsFunc(behind, c.cfg.Mesh.Alive) && sleep.For(ctx, spreadPoll)
+			waiting = slices.ContainsFunc(behind, c.cfg.Mesh.Alive) && sleep.For(ctx, pause)
 		}
 	}
 	for _, id := range behind {

@@ -101,6 +101,39 @@ func (c *channelServer) put(t *testing.T, more string) {
 	wantStatus(t, do(c, "PUT", testChannel, `{"deduplication": {"header": "Idempotency-Key"}, "steps": [{"http": {"url": "`+c.steps+`"}}]`+more+`}`), 200)
 }
 
+// spreadingBroker records whether a request has waited for all nodes.
+type spreadingBroker struct {
+	*localBroker
+	hasSpread bool
+}
+
+func (b *spreadingBroker) Uninformed(context.Context) []string {
+	b.hasSpread = true
+	return nil
+}
+
+// awaitedChannels calls a function when a request waits for a channel to load.
+type awaitedChannels struct {
+	fakeChannels
+	onAwait func()
+}
+
+func (c awaitedChannels) Await(string, uint64) { c.onAwait() }
+
+// A follower cannot load a channel before it knows of the commit, and only the wait for all nodes makes the leader
+// announce that at once.
+func TestAChannelSpreadsBeforeItsPutWaitsForItToLoad(t *testing.T) {
+	t.Parallel()
+	b, spreadFirst := &spreadingBroker{localBroker: newLocalBroker()}, false
+	s := newTestServer(t, b, func(config *Config) {
+		config.Channels = awaitedChannels{onAwait: func() { spreadFirst = b.hasSpread }}
+	})
+	wantStatus(t, do(s, "PUT", testChannel, `{"deduplication": {"header": "X-Id"}, "steps": [{"enqueue": {"queue": "jobs"}}]}`), 200)
+	if !spreadFirst {
+		t.Error("the put did not wait for all nodes and then for its own channel")
+	}
+}
+
 func TestDeliveries(t *testing.T) {
 	t.Parallel()
 	c := newChannelServer(t)

@@ -8,6 +8,7 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
+import psycopg
 import pytest
 from conftest import ROOT, Spool, need, until
 
@@ -116,6 +117,49 @@ def test_a_project_without_the_app_commits_no_task(spool: Spool, tmp_path: Path)
     project = Project(tmp_path, spool, has_app=False)
     assert "INSTALLED_APPS" in project.manage("check", status=1)
     assert "INSTALLED_APPS" in project.in_transaction("shop.bill.enqueue()", status=1)
+
+
+SHOP = """
+import django, django.conf
+django.conf.settings.configure(
+    DATABASES={"default": {"ENGINE": "django.db.backends.postgresql", "NAME": "postgres"}},
+    INSTALLED_APPS=["spoolraft.django"],
+    TASKS={"default": {"BACKEND": "spoolraft.django.Backend"}},
+)
+django.setup()
+import atexit, multiprocessing, os
+from django.core.management import call_command
+from django.db import connection
+from django.tasks import task
+from spoolraft.django._outbox import store
+
+store.COURIER_TRIES_FOR = store.REQUEST_TRIES_FOR = 60  # the machine may be busy
+call_command("migrate", verbosity=0)
+
+@task
+def bill():
+    pass
+
+def enqueue():
+    for _ in range(10):
+        bill.enqueue()
+    connection.close()
+"""
+ENDINGS = {
+    "exit": "enqueue(); enqueue()",
+    "exit handler": "atexit.register(enqueue); enqueue()",
+    "fork": "enqueue(); os.wait() if os.fork() else enqueue()",
+    "multiprocessing": "enqueue(); multiprocessing.get_context('fork').Process(target=enqueue).start()",
+    "gevent": "gevent.joinall([gevent.spawn(enqueue), gevent.spawn(enqueue)], raise_error=True)",
+}
+
+
+@pytest.mark.parametrize("ending", ENDINGS)
+def test_a_process_sends_its_tasks_before_it_ends(spool: Spool, db: psycopg.Connection, ending: str) -> None:
+    patches = "import gevent.monkey; gevent.monkey.patch_all()" if ending == "gevent" else ""
+    with spool.program(patches + SHOP + ENDINGS[ending]) as program:
+        assert program.wait(120) == 0
+    assert (spool.stats("default")["total"], db.execute("SELECT id FROM spoolraft_outbox").fetchall()) == (20, [])
 
 
 @pytest.mark.parametrize("engine", ENGINES)

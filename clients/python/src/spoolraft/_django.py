@@ -12,7 +12,9 @@ from typing import Any
 
 from ._log import warn
 
-OUTBOX_ATTEMPT_FOR = 0.5  # how long a request tries to send its task; the test fixture raises it, as it has no relay
+# The test fixture sets this, because it has no relay and a test expects its tasks right after their commit. The thread
+# that commits then sends them itself, and tries for so many seconds.
+OUTBOX_ATTEMPT_FOR: float | None = None
 
 _NOTHING = contextlib.nullcontext()
 

@@ -22,6 +22,7 @@ from .._client import Client
 from .._errors import Error, NotNow, OutcomeUnknown, Permanent, Refused
 from .._log import describe, warn
 from .._messages import Delivery, Inspected, Json, Message, parse_optional_time
+from .._middleware import Middleware
 from .._state import LEASE_GONE
 from ._api import BaseTaskBackend, Status, base, exceptions, normalize_json, signals, tasks
 from ._call import call
@@ -130,7 +131,9 @@ class Backend(BaseTaskBackend):
             raise places.MissingOutbox(NOT_INSTALLED)
         from ._outbox.store import Outbox  # importing it registers its model, which other projects must not see
 
-        return Outbox(self.alias, self.client, self._message, self._create_queues)
+        client, middleware = self.client, self.options.get("CLIENT", {}).get("middleware", ())
+        has_send_middleware = any(type(m).send is not Middleware.send for m in middleware)
+        return Outbox(self.alias, client, has_send_middleware, self._message, self._create_queues)
 
     @property
     def client(self) -> Client:

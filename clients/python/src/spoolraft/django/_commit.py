@@ -2,6 +2,8 @@
 
 import functools
 from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any
 
 from django.db import connections
 
@@ -34,13 +36,43 @@ def after_commit(action: Callable[[], None]) -> None:
         connections[alias].on_commit(functools.partial(committed, alias))
 
 
+@dataclass
+class _Together[T]:
+    action: Callable[[list[T]], None]
+    items: list[T]
+
+    def __call__(self) -> None:
+        self.action(self.items)
+
+
+def after_commit_together[T](action: Callable[[list[T]], None], item: T) -> None:
+    """Works like `after_commit`, but consecutive items of one block share a call.
+
+    So each item still follows the application's earlier callbacks, and is dropped with its savepoint.
+    """
+    match [connections[alias] for alias in open_transactions()]:
+        case [db] if not _is_in_testcase(db):
+            savepoints, last, _ = db.run_on_commit[-1] if db.run_on_commit else (None, None, None)
+            if isinstance(last, _Together) and last.action is action and savepoints == set(db.savepoint_ids):
+                last.items.append(item)
+            else:
+                db.on_commit(_Together(action, [item]))
+        case _:
+            after_commit(_Together(action, [item]))
+
+
+def _is_in_testcase(db: Any) -> bool:
+    """A TestCase never commits, and captures callbacks by their positions."""
+    return any(getattr(block, "_from_testcase", False) for block in db.atomic_blocks)
+
+
 def first_after_commit(action: Callable[[], None]) -> None:
     """Works like `after_commit`, but precedes the other callbacks, because Django skips those that follow a failure.
 
-    It does nothing in a TestCase, which never commits, and which captures callbacks by their positions.
+    It does nothing in a TestCase.
     """
     databases = [connections[alias] for alias in open_transactions()]
-    if any(getattr(block, "_from_testcase", False) for db in databases for block in db.atomic_blocks):
+    if any(map(_is_in_testcase, databases)):
         return
     before = [len(db.run_on_commit) for db in databases]
     after_commit(action)

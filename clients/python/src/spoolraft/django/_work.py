@@ -16,6 +16,7 @@ from .._threads import start_thread
 from .._worker import Worker, run_workers
 from ._backend import Backend, backends_with_outbox
 from ._dead_letters import DeadLetterLog
+from ._outbox.courier import await_couriers
 from ._reason import with_place
 
 if TYPE_CHECKING:
@@ -44,6 +45,7 @@ class Work:
         self._queues = queues
         self._tasks_left = max_tasks or math.inf
         self._retired = False  # it has run out of tasks, rather than been stopped
+        self._retires_when_idle = False
         self._lock = threading.Lock()
         self.task_workers = [Worker(backend.client, queue, self._handle, **limits) for queue in queues]
         self._workers = [*self.task_workers]
@@ -57,6 +59,7 @@ class Work:
     def run(self, *others: Worker, batch: bool, on_ready: Callable[[], None]) -> None:
         """The other workers run as long as those of the tasks."""
         self._workers += others
+        self._retires_when_idle = batch
         dead_letters = DeadLetterLog(self._backend.client, self._queues)
         loops = [relay.run for relay in self._relays]
         if batch:
@@ -88,6 +91,9 @@ class Work:
         except Permanent as e:
             cause = e.__cause__ or e
             raise Permanent(with_place(describe(e), cause)) from cause
+        finally:
+            if self._retires_when_idle:  # the queues must not seem empty while this task's own tasks are on their way
+                await_couriers()
 
     def _retire_when_idle(self, stopped: threading.Event) -> None:
         while not stopped.wait(IDLE_CHECK_EVERY):

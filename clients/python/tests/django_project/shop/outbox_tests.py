@@ -6,9 +6,11 @@ import io
 import itertools
 import threading
 import time
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 from typing import Any
-from unittest import mock
+from unittest import mock, skipIf
 
 from asgiref.sync import async_to_sync
 from django.conf import settings
@@ -21,20 +23,21 @@ from django.test import TestCase, override_settings
 from opentelemetry import trace
 
 import spoolraft
+from spoolraft import _django
 from spoolraft.django._backend import GROUP_BYTES
-from spoolraft.django._outbox import places, store
+from spoolraft.django._outbox import courier, places, sql, store
 from spoolraft.django._outbox.models import rows
 from spoolraft.django._outbox.relay import Relay
 from spoolraft.testing import Spool
 
-from .tasks import echo
-from .tests import SpoolTest, backend, configured, refreshed
+from .tasks import chain, echo
+from .tests import SpoolTest, backend, configured, refreshed, until
 
 DATABASES = ("default", "other")
 
 
 def crash_after_commit() -> Any:
-    return mock.patch.object(type(connections["default"]), "on_commit")
+    return mock.patch.object(type(connections["default"]), "on_commit", lambda *_, **__: None)
 
 
 def unsent() -> int:
@@ -64,11 +67,56 @@ class OnlyOther:
         return database == "other"
 
 
-@mock.patch.object(store, "HEAD_START", 0)
-class OutboxTest(SpoolTest):
+class Tenancy(spoolraft.Middleware):
+    request = threading.local()
+
+    @contextlib.contextmanager
+    def send(self, sending: spoolraft.Sending) -> Iterator[None]:
+        sending.messages = [replace(message, tenant=self.request.tenant) for message in sending.messages]
+        yield
+
+
+class SenderTest(SpoolTest):
     def setUp(self) -> None:
         super().setUp()
         store._rests.clear()
+
+    def outage(self, status: int, *, processed: bool = False) -> Callable[[], object]:
+        """Works like `fault`, but the first attempts soon give up."""
+        self.enterContext(mock.patch.object(store, "COURIER_TRIES_FOR", 1))
+        if _django.OUTBOX_ATTEMPT_FOR:
+            self.enterContext(mock.patch.object(_django, "OUTBOX_ATTEMPT_FOR", 1))
+        return self.fault(status, processed=processed)
+
+    def batches(self) -> list[int]:
+        """Returns a list that gets the size of each batch from now on."""
+        sizes, send_batch = [], spoolraft.Client.send_batch
+
+        def count(client: spoolraft.Client, queue: str, messages: Any, **options: Any) -> Any:
+            sizes.append(len(messages))
+            return send_batch(client, queue, messages, **options)
+
+        self.enterContext(mock.patch.object(spoolraft.Client, "send_batch", count))
+        return sizes
+
+
+@mock.patch.object(store, "HEAD_START", 0)
+class OutboxTest(SenderTest):
+    """With the fixture, the thread that commits makes the first attempt."""
+
+    def test_a_batch_ends_at_a_callback_or_a_savepoint(self) -> None:
+        backend.create_queues()
+        batches, seen_by_callback = self.batches(), []
+        with transaction.atomic():
+            for number in range(3):
+                echo.enqueue(number)
+            transaction.on_commit(lambda: seen_by_callback.extend(self.waiting()))
+            echo.enqueue(3)
+            with transaction.atomic():
+                echo.enqueue("rolled back")
+                transaction.set_rollback(True)
+            echo.enqueue(4)
+        assert (batches, seen_by_callback, self.waiting()) == ([3, 2], [0, 1, 2], [0, 1, 2, 3, 4])
 
     def test_the_migration_matches_the_model(self) -> None:
         assert "[X] 0001_initial" in command("showmigrations", "spoolraft")
@@ -93,7 +141,7 @@ class OutboxTest(SpoolTest):
         async def view() -> Any:
             return refreshed(echo.enqueue("from a loop"))
 
-        self.fault(503)
+        self.outage(503)
         assert (asyncio.run(view()).status, unsent()) == ("READY", 1)
 
     def test_a_task_keeps_its_trace(self) -> None:
@@ -168,7 +216,7 @@ class OutboxTest(SpoolTest):
 
     @mock.patch("spoolraft.django._outbox.relay.SEND_FOR", 0.1)
     def test_an_outage_costs_one_attempt_and_loses_nothing(self) -> None:
-        self.fault(503)
+        self.outage(503)
         store._rests[backend.client].length = 3600
         with self.logged("WARNING") as lines:
             results = [echo.enqueue(number) for number in range(3)]
@@ -181,7 +229,7 @@ class OutboxTest(SpoolTest):
 
     def test_an_unconfirmed_task_is_stored_once(self) -> None:
         backend.create_queues()
-        end_outage = self.fault(500, processed=True)
+        end_outage = self.outage(500, processed=True)
         echo.enqueue("once")
         end_outage()
         assert (unsent(), self.waiting()) == (1, ["once"])
@@ -312,7 +360,196 @@ class OutboxTest(SpoolTest):
             echo.enqueue()
 
 
+class WithoutFixtureTest(SenderTest):
+    """The first attempt works as in production, although the fixture provides the spool."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.enterContext(mock.patch.object(_django, "OUTBOX_ATTEMPT_FOR", None))
+        self.enterContext(mock.patch.multiple(store, HEAD_START=3600, COURIER_TRIES_FOR=60, REQUEST_TRIES_FOR=60))
+        self.enterContext(mock.patch.object(courier, "STALLED_AFTER", 120))
+        self.addCleanup(courier.await_couriers)
+
+
+class ProductionTest(WithoutFixtureTest):
+    def test_a_loop_over_an_open_query_can_enqueue(self) -> None:
+        """On SQLite, a deletion by any other connection would lock this one out."""
+        fields = {"backend": "another", "created_at": 0, "due_at": 0}
+        rows("default").bulk_create(rows("default").model(id=str(number), **fields) for number in range(4))
+        for row in rows("default").filter(backend="another").order_by("id").iterator(chunk_size=1):
+            echo.enqueue(row.id)
+            courier.await_couriers()
+        assert (unsent(), self.waiting()) == (4, ["0", "1", "2", "3"])
+
+    def test_send_middleware_runs_in_the_thread_of_its_request(self) -> None:
+        Tenancy.request.tenant = "acme"
+        with configured(CLIENT={"middleware": [Tenancy()]}):
+            echo.enqueue()
+        assert [message.tenant for message in self.spool.sent("default")] == ["acme"]
+
+    def test_a_refused_task_holds_up_no_other_of_its_batch(self) -> None:
+        with configured(MAX_PAYLOAD=2 << 20), self.logged("WARNING") as lines:
+            with transaction.atomic():
+                echo.enqueue("before")
+                refused = echo.enqueue("x" * (1 << 20))
+                echo.enqueue("after")
+            courier.await_couriers()
+        assert (self.waiting(), rows("default").get().id) == (["before", "after"], refused.id)
+        assert len(lines) == 1 and refused.id in lines[0]
+
+
+@skipIf(connection.vendor == "sqlite", "SQLite has no courier")
+class CourierTest(WithoutFixtureTest):
+    @contextlib.contextmanager
+    def courier_held(self) -> Iterator[None]:
+        """Holds the courier before it sends the task "first"."""
+        arrived, released, send = threading.Event(), threading.Event(), store.Outbox.send
+
+        def hold(*arguments: Any) -> Any:
+            if not arrived.is_set():
+                arrived.set()
+                assert released.wait(120)
+            return send(*arguments)
+
+        with mock.patch.object(store.Outbox, "send", hold):
+            echo.enqueue("first")
+            assert arrived.wait(120)
+            try:
+                yield
+            finally:
+                released.set()
+        courier.await_couriers()
+
+    def test_a_request_pays_only_for_its_insert(self) -> None:
+        backend.create_queues()
+        batches = self.batches()
+        with self.courier_held():
+            with self.assertNumQueries(20):
+                results = [echo.enqueue(number) for number in range(20)]
+            assert (batches, refreshed(results[0]).status) == ([], "READY")
+        assert (batches, unsent(), self.waiting()) == ([1, 20], 0, ["first", *range(20)])
+        assert refreshed(results[0]).status == "READY"
+
+    def test_a_batch_has_only_committed_tasks_and_creates_their_queues(self) -> None:
+        with self.courier_held():
+            with transaction.atomic():
+                savepoint = connection.savepoint()
+                echo.enqueue("rolled back")
+                transaction.savepoint_rollback(savepoint)
+                echo.using(queue_name="mail").enqueue("mail")
+            with transaction.atomic("other"):
+                echo.enqueue("other")
+            with transaction.atomic(), transaction.atomic("other"):
+                echo.enqueue("both")
+        assert (unsent(), self.waiting(), len(self.spool.sent("mail"))) == (0, ["first", "other", "both"], 1)
+
+    def test_each_task_of_a_batch_keeps_its_trace(self) -> None:
+        with configured(TRACING=True), self.courier_held():
+            for trace_id in 1, 2:
+                with trace.use_span(trace.NonRecordingSpan(trace.SpanContext(trace_id, 2, is_remote=False))):
+                    echo.enqueue()
+        traces = [message.traceparent for message in self.spool.sent("default")]
+        assert traces == [None, f"00-{1:032x}-{2:016x}-00", f"00-{2:032x}-{2:016x}-00"]
+
+    def test_an_outage_keeps_no_task_in_memory(self) -> None:
+        end_outage = self.outage(503)
+        store._rests[backend.client].length = 3600
+        batches = self.batches()
+        with self.courier_held():
+            echo.enqueue("second")
+        echo.enqueue("third")
+        courier.await_couriers()
+        end_outage()
+        assert (batches, unsent()) == ([1], 3)
+        relay()
+        assert self.waiting() == ["first", "second", "third"]
+
+    @mock.patch.object(courier, "MAX_WEIGHT", 1)
+    def test_a_full_courier_keeps_the_order(self) -> None:
+        for number in range(20):
+            echo.enqueue(number)
+            assert unsent() <= 1
+        courier.await_couriers()
+        assert self.waiting() == list(range(20))
+
+    @mock.patch.object(courier, "MAX_WEIGHT", 1)
+    def test_a_request_does_not_wait_for_a_stalled_courier(self) -> None:
+        with self.courier_held(), mock.patch.object(courier, "STALLED_AFTER", 0):
+            echo.enqueue("second")
+            assert self.waiting() == ["second"]
+
+    def test_an_open_transaction_does_not_hold_up_the_courier(self) -> None:
+        with contextlib.ExitStack() as later, self.courier_held():
+            for number in range(5):
+                echo.enqueue(number)
+            later.enter_context(transaction.atomic())
+            echo.enqueue("open")
+        courier.await_couriers()
+        assert (unsent(), self.waiting()) == (0, ["first", *range(5), "open"])
+
+    def test_a_courier_and_relays_share_rows(self) -> None:
+        backend.create_queues()
+        ended = threading.Event()
+
+        def compete() -> None:
+            while not ended.is_set():
+                relay_in_thread()
+
+        with mock.patch.object(store, "HEAD_START", 0), ThreadPoolExecutor(2) as threads:
+            relays = [threads.submit(compete) for _ in range(2)]
+            try:
+                for _ in range(10):
+                    with transaction.atomic():
+                        for number in range(50):
+                            echo.enqueue(number)
+                courier.await_couriers()
+            finally:
+                ended.set()
+        assert [future.result() for future in relays] == [None, None]
+        assert (unsent(), self.spool.client.get_queue("default")["stats"]["addedTotal"]) == (0, 500)
+
+    def test_the_courier_replaces_a_broken_connection_and_closes_an_idle_one(self) -> None:
+        used, existing = [], sql.existing
+
+        def break_first(database: str, ids: Any) -> set[str]:
+            connections[database].ensure_connection()
+            used.append(connections[database])
+            if len(used) == 1:
+                connections[database].connection.close()
+            return existing(database, ids)
+
+        with mock.patch.object(sql, "existing", break_first):
+            for name in "left to a relay", "sent":
+                echo.enqueue(name)
+                courier.await_couriers()
+        assert (unsent(), self.waiting()) == (1, ["sent"])
+        until(lambda: used[-1].connection is None)
+
+    def test_a_worker_in_batch_mode_runs_the_tasks_of_its_tasks(self) -> None:
+        send = store.Outbox.send
+
+        def delay_child(outbox: store.Outbox, queue: str, *arguments: Any) -> Any:
+            if queue == "mail":
+                time.sleep(4)  # a worker that did not wait would retire meanwhile
+            return send(outbox, queue, *arguments)
+
+        parent = chain.enqueue()
+        courier.await_couriers()
+        with mock.patch.object(store.Outbox, "send", delay_child), mock.patch.object(Relay, "out_of_work", True):
+            self.work("--batch")
+        assert backend.get_result(refreshed(parent).return_value).status == "SUCCESSFUL"
+
+
 class OneDatabaseTest(TestCase):
+    def test_captured_callbacks_send_their_own_tasks_without_the_fixture(self) -> None:
+        store._rests.clear()
+        with Spool() as spool, mock.patch.object(_django, "OUTBOX_ATTEMPT_FOR", None):
+            backend.create_queues()
+            echo.enqueue("not captured")
+            with mock.patch.object(store, "REQUEST_TRIES_FOR", 60), self.captureOnCommitCallbacks(execute=True):
+                echo.enqueue("captured")
+            assert [message.data["args"] for message in spool.sent("default")] == [["captured"]]
+
     def test_a_test_needs_only_the_database_that_it_uses(self) -> None:
         store._rests.clear()
         with Spool() as spool:

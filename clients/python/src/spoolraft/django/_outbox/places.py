@@ -121,13 +121,15 @@ def _find_tables(connection: Any) -> tuple[list[str], str | None]:
 
 
 def _default_schema(database: str) -> str | None:
+    return _find_tables(use_own_connection(database))[1]
+
+
+def use_own_connection(database: str) -> Any:
+    """Returns this thread's connection, and keeps it out of Django's pool, all of which the requests may hold."""
     connection = connections[database]
     options = {name: value for name, value in connection.settings_dict["OPTIONS"].items() if name != "pool"}
-    connection.settings_dict = {
-        **connection.settings_dict,
-        "OPTIONS": options,
-    }  # the waiting requests may hold the whole pool
-    return _find_tables(connection)[1]
+    connection.settings_dict = {**connection.settings_dict, "OPTIONS": options, "AUTOCOMMIT": True}
+    return connection
 
 
 def _has_tenants(database: str) -> bool:

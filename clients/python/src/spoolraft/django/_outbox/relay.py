@@ -11,11 +11,11 @@ from typing import Any
 from django.db import connections, reset_queries, transaction
 
 from ..._django import close_connections
-from ..._errors import BatchError
 from ..._log import describe, warn
-from ..._messages import Message, Sent
+from ..._messages import Message
 from ..._untraced import untraced
 from .._record import Record
+from . import sql
 from .models import Row, rows
 from .places import gather_tenants_rows, how_to_migrate, outbox_databases
 from .store import Outbox, is_outage, uncommitted_databases
@@ -35,7 +35,7 @@ LATE_AFTER, STUCK_AFTER = 30.0, 600.0  # the ages at which the oldest row is a w
 class Relay:
     """Sends one backend's rows from one database.
 
-    Each write names one row by its key, in the order of the keys. On MySQL, any other statement may wait for the
+    Each update names one row by its key, in the order of the keys. On MySQL, any other statement may wait for the
     uncommitted rows of the application.
     """
 
@@ -134,26 +134,16 @@ class Relay:
         return sorted(self._rows.filter(id__in=claimed), key=lambda row: row.created_at)
 
     def _send(self, queue: str, messages: dict[Row, Message]) -> int:
-        results: Sequence[object]
-        try:
-            results = self._outbox.client.send_batch(queue, messages.values(), timeout=SEND_FOR)
-        except BatchError as e:
-            results = e.results
-        sent = []
-        in_outage = False
-        for (row, message), result in zip(messages.items(), results, strict=True):
-            if isinstance(result, Sent):
-                sent.append(row)
-            elif not in_outage:
-                try:  # another row may have failed the whole request
-                    self._outbox.send(queue, message, SEND_FOR)
-                    sent.append(row)
-                except Exception as e:
-                    if in_outage := is_outage(e):
-                        self._postpone(row, CLAIM_FOR, describe(e))
-                    else:
-                        self._set_aside(row, e)
+        errors = self._outbox.send(queue, {row.id: message for row, message in messages.items()}, SEND_FOR)
+        sent = [row for row in messages if row.id not in errors]
         self._delete(sent)
+        in_outage = False
+        for row in [row for row in messages if row.id in errors]:
+            if not is_outage(errors[row.id]):
+                self._set_aside(row, errors[row.id])
+            elif not in_outage:  # one row shows the cause, and the others wait for their claims to end
+                self._postpone(row, CLAIM_FOR, describe(errors[row.id]))
+                in_outage = True
         return len(sent)
 
     def _delete(self, done: Sequence[Row]) -> None:
@@ -162,9 +152,7 @@ class Relay:
             for database in self._database, *row.other_databases:
                 keys[database].append(row.id)
         for database in keys:
-            with transaction.atomic(database):
-                for key in sorted(keys[database]):
-                    rows(database).filter(id=key).delete()
+            sql.delete(database, keys[database])
 
     def _postpone(self, row: Row, delay: float, error: str) -> None:
         storable = error.encode("unicode_escape").decode()  # in any character set

@@ -373,7 +373,7 @@ class WithoutFixtureTest(SenderTest):
 
 class ProductionTest(WithoutFixtureTest):
     def test_a_loop_over_an_open_query_can_enqueue(self) -> None:
-        """On SQLite, a deletion by any other connection would lock this one out."""
+        """On SQLite, a courier's deletion and this thread would lock each other out."""
         fields = {"backend": "another", "created_at": 0, "due_at": 0}
         rows("default").bulk_create(rows("default").model(id=str(number), **fields) for number in range(4))
         for row in rows("default").filter(backend="another").order_by("id").iterator(chunk_size=1):

@@ -17,16 +17,14 @@ def _placeholders(values: Collection[object]) -> str:
 
 
 @functools.cache
-def _columns(database: str, names: tuple[str, ...]) -> str:
-    return ", ".join(map(connections[database].ops.quote_name, names))
+def _insertion(database: str, table: str, columns: tuple[str, ...]) -> str:
+    quote = connections[database].ops.quote_name
+    return f"INSERT INTO {quote(table)} ({', '.join(map(quote, columns))}) VALUES ({_placeholders(columns)})"
 
 
 def insert(database: str, **fields: object) -> None:
-    columns = _columns(database, tuple(fields))
     with transaction.mark_for_rollback_on_error(database), connections[database].cursor() as cursor:
-        cursor.execute(
-            f"INSERT INTO {_table(database)} ({columns}) VALUES ({_placeholders(fields)})", [*fields.values()]
-        )
+        cursor.execute(_insertion(database, table_in(database), tuple(fields)), [*fields.values()])
 
 
 def existing(database: str, ids: Collection[str]) -> set[str]:

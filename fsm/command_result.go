@@ -127,6 +127,7 @@ type Result struct {
 	// These fields are set from log version [DeliveryOptions] on.
 	AtMs     int64    // the log time of a successful receive or lease renewal, or of a repeat with the same [Command.ReceiveKey]
 	Backoff  bool     // for a successful receive, or a repeat of it: whether the queue has a RetryBackoff
+	Suspect  bool     // for a receive with [Command.Guard], but not a repeat of it: whether it has leased a suspect
 	Envelope Envelope // OpReceive: see [Delivery]
 	Reason   string
 	Origin   *Origin

@@ -68,10 +68,11 @@ func (m *Machine) grant(sp *spool, c *Command, all []Delivery, count int) ([]Del
 	if c.options()&optNoFailedState != 0 {
 		gained = m.clearFailures(sp, q)
 	}
-	all = q.deliver(all, c, &response{
+	terms := response{
 		nowMs: m.nowMs, count: count, forever: m.retriesForever(q, c), described: !m.omitsDeliveries, work: m.workOfReceive(),
 		discards: &m.purgeWork, guard: c.Guard,
-	})
+	}
+	all = q.deliver(all, c, &terms)
 	if len(all) > 0 && c.ReceiveKey != (Fingerprint{}) {
 		m.recordGrant(q, c.ReceiveKey, all)
 	}
@@ -79,6 +80,7 @@ func (m *Machine) grant(sp *spool, c *Command, all []Delivery, count int) ([]Del
 	r := Result{Code: CodeEmpty}
 	if len(all) > 0 {
 		r = q.granted(m.nowMs)
+		r.Suspect = c.Guard && terms.hasSuspect
 	}
 	r.ID.Queue = gained
 	return all, r

@@ -12,6 +12,7 @@ type OrderedSends struct{ Sends []Command }
 type Sent struct {
 	ID        MessageID
 	Duplicate bool // the deduplication key had already been used, and ID identifies the original message
+	Copies    int  // how many queues a publish has reached; set from log version [OrderedCopies] on
 }
 
 // SendInOrder returns a command that applies sends in order and stops at the first one that is refused, so
@@ -47,7 +48,15 @@ func (r *Result) Item(i int) Result {
 	case r.Sent[i].Duplicate:
 		return Result{Code: CodeDuplicate, ID: r.Sent[i].ID}
 	}
-	return Result{ID: r.Sent[i].ID}
+	return Result{ID: r.Sent[i].ID, Sent: r.Sent[i : i+1]}
+}
+
+// Copies returns how many queues a publish has reached, given its result or its [Result.Item].
+func (r *Result) Copies() int {
+	if len(r.Sent) > 0 {
+		return r.Sent[0].Copies
+	}
+	return len(r.Targets)
 }
 
 // Divisible reports whether c is a valid [OpSendInOrder] with several sends. A cluster proposes such a
@@ -110,7 +119,11 @@ func (m *Machine) sendInOrder(sp *spool, c *Command) Result {
 			r.Targets = targets
 			return r
 		}
-		sent = append(sent, Sent{r.ID, r.Code == CodeDuplicate})
+		item := Sent{ID: r.ID, Duplicate: r.Code == CodeDuplicate}
+		if m.rules >= OrderedCopies {
+			item.Copies = len(r.Targets)
+		}
+		sent = append(sent, item)
 		targets = mergeTargets(targets, r.Targets)
 	}
 	return Result{Sent: sent, Targets: targets}

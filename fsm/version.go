@@ -233,8 +233,11 @@ const (
 	// Declarations adds [DeclarationsDocument].
 	Declarations Version = 35
 
-	// GuardedAttempts adds [Command.Guard].
+	// GuardedAttempts adds [Command.Guard] and [Result.Suspect].
 	GuardedAttempts Version = 35
+
+	// OrderedCopies adds [Sent.Copies].
+	OrderedCopies Version = 35
 )
 
 // laterOps maps each command after [BaseVersion] to the version that introduced it.

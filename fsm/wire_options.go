@@ -3,6 +3,7 @@ package fsm
 import (
 	"encoding/binary"
 	"math"
+	"slices"
 )
 
 // withOptions is added to the op number of a command that has options. The [optionSet] and the options' values then
@@ -228,7 +229,7 @@ func (d *decoder) orderedSends() *OrderedSends {
 // introduced. The encoding of results has no flag bit left for these fields. An extended result is
 // therefore marked by an encoded id of zero, and its real id and the new fields follow at the end.
 func (r *Result) extended() bool {
-	if r.Ungrouped || r.hasIdentity() || r.hasPriorities() || r.hasSchedules() {
+	if r.Ungrouped || r.Suspect || r.hasIdentity() || r.hasPriorities() || r.hasSchedules() {
 		return true
 	}
 	if r.AtMs != 0 || r.Backoff || r.Stored || r.Collision || len(r.Sent) > 0 || r.Envelope.Len() > 0 || r.Reason != "" || r.Origin != nil || r.Holder != (Owner{}) {
@@ -288,6 +289,13 @@ func appendExtension(dst []byte, r *Result) []byte {
 		dst[end] |= endsWithSchedules
 		dst = binary.AppendUvarint(binary.AppendUvarint(dst, r.Spool.Quotas.MaxSchedules), r.Spool.Schedules)
 	}
+	if r.hasMore() {
+		dst[end] |= endsWithMore
+		dst = appendBool(dst, r.Suspect)
+		for _, s := range r.Sent {
+			dst = binary.AppendUvarint(dst, uint64(s.Copies))
+		}
+	}
 	return dst
 }
 
@@ -301,7 +309,12 @@ const (
 	endsUngrouped      = 16
 	endsWithPriorities = 32
 	endsWithSchedules  = 64
+	endsWithMore       = 128 // the fields of log version 35
 )
+
+func (r *Result) hasMore() bool {
+	return r.Suspect || slices.ContainsFunc(r.Sent, func(s Sent) bool { return s.Copies > 0 })
+}
 
 func (r *Result) hasSchedules() bool {
 	return r.Spool != nil && (r.Spool.Quotas.MaxSchedules > 0 || r.Spool.Schedules > 0)
@@ -330,10 +343,10 @@ func (d *decoder) extension(r *Result) {
 		x.FirstReceivedAtMs = d.Int63()
 	}
 	for n := d.Uvarint(); n > 0 && d.Err == nil; n-- {
-		r.Sent = append(r.Sent, Sent{d.id(), d.Bool()})
+		r.Sent = append(r.Sent, Sent{ID: d.id(), Duplicate: d.Bool()})
 	}
 	end := d.Byte()
-	const independent = endsWithTopics | endsWithIdentity | endsUngrouped | endsWithPriorities | endsWithSchedules
+	const independent = endsWithTopics | endsWithIdentity | endsUngrouped | endsWithPriorities | endsWithSchedules | endsWithMore
 	switch end &^ independent {
 	case endsWithHolder:
 		copy(r.Holder[:], d.Fixed(len(r.Holder)))
@@ -364,6 +377,13 @@ func (d *decoder) extension(r *Result) {
 		r.Spool.Schedules = d.Uvarint()
 	}
 	d.expect(r.hasSchedules() == (end&endsWithSchedules != 0))
+	if end&endsWithMore != 0 {
+		r.Suspect = d.Bool()
+		for i := range r.Sent {
+			r.Sent[i].Copies = int(d.Int63())
+		}
+		d.expect(r.hasMore())
+	}
 	r.Ungrouped = end&endsUngrouped != 0
 	d.expect(r.extended())
 }

@@ -89,6 +89,7 @@ func (c *request) runBatch(b *batchPlan, encoding batch.Encoding, succeeded func
 	settled := true // Recycle the plan only if no command ended with an error. After an error, the broker may still be using the command.
 	if len(b.commands) > 0 {
 		record := func(item int, o *fsm.Outcome) {
+			c.countDedupHit(&o.Result)
 			if p := c.problemOfOutcome(o); p != nil {
 				b.reject(item, p)
 			} else if result := succeeded(item, &o.Result); result.Status == http.StatusOK {
@@ -116,16 +117,13 @@ func (c *request) runBatch(b *batchPlan, encoding batch.Encoding, succeeded func
 	for _, count := range b.counts {
 		c.traceItems(count.outcome, count.items)
 		c.s.metrics.items.WithLabelValues(c.op.name, count.outcome).Add(float64(count.items))
-		if count.outcome == outcomeDuplicate {
-			c.s.metrics.dedupHits.Add(float64(count.items))
-		}
 	}
 	body := encoding.EncodeResults(b.results)
 	if settled {
 		b.recycle()
 	}
 	c.itemMemory.Set(0) // A client that reads slowly must not keep other batches waiting.
-	_ = c.respondBatch(encoding, body)
+	_ = c.respondBody(http.StatusOK, encoding.MediaType(), input.AsString(body))
 	return nil
 }
 
@@ -134,8 +132,4 @@ func (c *request) problemOfOutcome(o *fsm.Outcome) *problem {
 		return problemOfError(o.Err)
 	}
 	return c.problemOf(&o.Result)
-}
-
-func (c *request) respondBatch(encoding batch.Encoding, body []byte) error {
-	return c.respondBody(http.StatusOK, encoding.MediaType(), input.AsString(body))
 }

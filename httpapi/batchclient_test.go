@@ -53,6 +53,7 @@ type gotItem struct {
 	Status            int            `json:"status"`
 	ID                string         `json:"id"`
 	Handle            string         `json:"handle"`
+	Copies            *int           `json:"copies"`
 	Kind              string         `json:"kind"`
 	Message           string         `json:"message"`
 	Details           map[string]any `json:"details"`
@@ -86,7 +87,7 @@ type client struct {
 
 var clients = []client{
 	{"json", header{"Content-Type", "application/json"}, header{"Accept", "application/json, " + batch.BinaryType}, jsonSends, jsonSettles, readJSONItems},
-	{"binary", header{"Content-Type", batch.BinaryType}, header{"Accept", "text/html, " + batch.BinaryType + ";q=0.9;metadata=1;routing=1"}, binarySends, binarySettles, readBinaryItems},
+	{"binary", header{"Content-Type", batch.BinaryType + ";copies=1"}, header{"Accept", "text/html, " + batch.BinaryType + ";q=0.9;metadata=1;routing=1"}, binarySends, binarySettles, readBinaryItems},
 }
 
 func eachEncoding(t *testing.T, test func(*testing.T, client)) {
@@ -394,6 +395,9 @@ func readBinaryItems(t testing.TB, w *httptest.ResponseRecorder) (items []gotIte
 					}
 				}
 				b = nil
+			}
+			if parts&16 != 0 {
+				got.Copies = new(int(number()))
 			}
 		}
 		if len(b) != 0 {

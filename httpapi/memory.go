@@ -120,10 +120,13 @@ func (c *request) holdMore(bytes int64) *problem {
 
 // chargeTo sets the owner of the request's memory.
 func (c *request) chargeTo(owner uint64) {
-	owner = c.op.lane.of(owner)
-	c.bodyMemory.Owner = owner
-	c.itemMemory.Owner = owner
-	c.responseMemory.Owner = owner
+	bodyLane := c.op.lane
+	if c.op.bodySettles {
+		bodyLane = laneSettlements
+	}
+	c.bodyMemory.Owner = bodyLane.of(owner)
+	c.itemMemory.Owner = bodyLane.of(owner)
+	c.responseMemory.Owner = c.op.lane.of(owner)
 }
 
 // bodySender and responseReader adapt a request to [budget.Client], so that a memory pool can interrupt a

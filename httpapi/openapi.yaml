@@ -1144,6 +1144,7 @@ paths:
             Spooler-First-Created-At: { $ref: "#/components/headers/FirstCreatedAt" }
             Spooler-Retry-Backoff: { $ref: "#/components/headers/RetryBackoff" }
             Spoolraft-Alone-Ms: { $ref: "#/components/headers/AloneMs" }
+            Spoolraft-Expired: { $ref: "#/components/headers/Expired" }
           content:
             application/octet-stream:
               schema: { type: string, format: binary }
@@ -1656,10 +1657,11 @@ paths:
       tags: [batches]
       summary: Receive up to 1,000 messages, with long polling.
       description: |
-        Requires the scope `receive`. The request has no body, and waits for one message, not for `max`. After the first message, a
+        Requires the scope `receive`. The request waits for one message, not for `max`. After the first message, a
         response holds at most 8 MiB of payloads, or less on a node with under 1 GiB of memory. Each message counts against the queue's
         rate limit. Send `Accept: application/vnd.spoolraft.batch` for a binary response.
         The header `Spoolraft-Ahead` allows that many messages beyond `max`, of those that would keep a retry if the consumer crashed.
+        With `waitSeconds=0`, the request may have the body of a `settle-batch`, whose settlements are repeatable and are stored first, in the same commit.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/queueName"
@@ -1690,7 +1692,9 @@ paths:
             Spooler-Lease-Remaining-Ms: { $ref: "#/components/headers/LeaseRemaining", description: "The time that is left for the first item that has a deadline." }
             Spooler-Retry-Backoff: { $ref: "#/components/headers/RetryBackoff" }
             Spoolraft-Alone-Ms: { $ref: "#/components/headers/AloneMs" }
+            Spoolraft-Expired: { $ref: "#/components/headers/Expired" }
             Spooler-Sqs-Omitted: { $ref: "#/components/headers/SqsOmitted" }
+            Spoolraft-Settled: { $ref: "#/components/headers/Settled" }
           content:
             application/json:
               schema: { $ref: "#/components/schemas/Deliveries" }
@@ -1705,13 +1709,15 @@ paths:
             application/vnd.spoolraft.batch: { schema: { type: string, format: binary } }
         "204":
           description: No message became available in time.
-          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" } }
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" }, Spoolraft-Settled: { $ref: "#/components/headers/Settled" } }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "402": { $ref: "#/components/responses/Suspended" }
         "403": { $ref: "#/components/responses/Forbidden" }
         "404": { $ref: "#/components/responses/NotFound" }
+        "408": { $ref: "#/components/responses/SlowBody" }
         "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
         "429": { $ref: "#/components/responses/RateLimited" }
         "500": { $ref: "#/components/responses/Unconfirmed" }
         "503": { $ref: "#/components/responses/Unavailable" }
@@ -1746,6 +1752,52 @@ paths:
             application/json:
               schema: { $ref: "#/components/schemas/SettleAnswers" }
               example: { items: [{ status: 204 }, { status: 410, kind: stale_token, message: The lease or handle is no longer valid. }] }
+            application/vnd.spoolraft.batch: { schema: { type: string, format: binary } }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "402": { $ref: "#/components/responses/Suspended" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "408": { $ref: "#/components/responses/SlowBody" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "500": { $ref: "#/components/responses/Unconfirmed" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+
+  /v1/spools/{spool}/ack-and-send-batch:
+    post:
+      operationId: ackAndSendBatch
+      tags: [batches]
+      summary: Make up to 1,000 ack-and-sends to one queue or topic, each with its own outcome.
+      description: |
+        Requires the scopes `send` and `receive`. Each item is atomic by itself, and the items are applied in order. An invalid item fails
+        alone, and a malformed batch gets 400 as a whole. As in a send, the header `Idempotency-Key` deduplicates each item that has no key of its own.
+      parameters:
+        - $ref: "#/components/parameters/spoolName"
+        - $ref: "#/components/parameters/repeatable"
+        - name: Spooler-Queue
+          in: header
+          description: The target queue, which must be in the same spool. Exactly one of `Spooler-Queue` and `Spooler-Topic` is required.
+          schema: { $ref: "#/components/schemas/Name" }
+        - name: Spooler-Topic
+          in: header
+          description: The topic to publish to, in the same spool.
+          schema: { $ref: "#/components/schemas/TopicName" }
+      requestBody:
+        required: true
+        description: At most 32 MiB, or three eighths of a small node's memory. Each payload has the same limit as in a single send.
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/AckAndSendBatch" }
+            example: { items: [{ lease: AQEBAbf23vCbNWC1wBgDbQ, payload: invoice 4711 }] }
+          application/vnd.spoolraft.batch: { schema: { type: string, format: binary } }
+      responses:
+        "200":
+          description: The outcome of each item, in the order of the items. Each status means what it would for a single request.
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" }, Spooler-Warning: { $ref: "#/components/headers/Warning" } }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/SendAnswers" }
+              example: { items: [{ status: 201, id: 2-1 }] }
             application/vnd.spoolraft.batch: { schema: { type: string, format: binary } }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
@@ -3367,6 +3419,12 @@ components:
     RetryBackoff:
       description: "`true` if the queue has a `retryBackoff`, so a nack needs no delay of its own."
       schema: { type: string }
+    Settled:
+      description: "`true` if all settlements in the request's body are stored."
+      schema: { type: string }
+    Expired:
+      description: "With `Prefer: guard-last-attempt`, this is `true` if the previous lease of one of the messages may have expired."
+      schema: { type: string }
     AloneMs:
       description: |
         With `Prefer: guard-last-attempt`, this is set if the only message has no retry left and may have crashed a worker. Start no other job for at most this long.
@@ -4169,6 +4227,30 @@ components:
         priority: { $ref: "#/components/schemas/Priority", description: "As in a [single send](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/http-messages.md#send)." }
         deliverAt: { type: string, format: date-time, description: "As in a [single send](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/http-messages.md#send)." }
         provenance: { type: string, contentEncoding: base64, description: "The opaque [field of an export](https://github.com/spoolraft/spoolraft/blob/main/docs/guides/imports.md#provenance). It requires the scope `admin`." }
+    AckAndSendBatch:
+      type: object
+      additionalProperties: false
+      required: [items]
+      properties:
+        items: { type: array, minItems: 1, maxItems: 1000, items: { $ref: "#/components/schemas/AckAndSendItem" } }
+    AckAndSendItem:
+      description: A lease to ack, and the fields of a `SendItem` other than `provenance`.
+      type: object
+      additionalProperties: false
+      required: [lease]
+      properties:
+        lease: { $ref: "#/components/schemas/Token" }
+        payload: { type: string }
+        payloadBase64: { type: string, contentEncoding: base64 }
+        dedupString: { type: string, minLength: 1, maxLength: 256, pattern: "^[ -~]+$" }
+        dedupHash: { type: string, pattern: "^[0-9A-Fa-f]{32}$" }
+        delaySeconds: { type: integer, minimum: 0, maximum: 604800 }
+        traceparent: { type: string }
+        attributes: { $ref: "#/components/schemas/Attributes" }
+        group: { $ref: "#/components/schemas/Group" }
+        tenant: { $ref: "#/components/schemas/TenantName" }
+        priority: { $ref: "#/components/schemas/Priority" }
+        deliverAt: { type: string, format: date-time }
     SettleBatch:
       type: object
       additionalProperties: false
@@ -4200,6 +4282,7 @@ components:
         status: { type: integer, description: 201 means that the message was stored. 200 means that its deduplication key is known and nothing was stored. Any other status means what it would for a single request. }
         id: { $ref: "#/components/schemas/MessageId" }
         handle: { $ref: "#/components/schemas/Token" }
+        copies: { type: integer, description: How many queues a publish has reached. Only 201 has it. }
         kind: { type: string }
         message: { type: string }
         details: { type: object, additionalProperties: {} }

@@ -121,7 +121,8 @@ func compareOperation(t *testing.T, op *operation, item, described *element) {
 	if strings.Count(op.path, ":") != strings.Count(path, ":") {
 		t.Errorf("%s: path parameters %s", op.name, path)
 	}
-	if (described.at("requestBody") != nil) != (op.body != bodyNone) {
+	declaresBody := op.body != bodyNone && !op.bodySettles // That body would change the signatures of generated clients.
+	if (described.at("requestBody") != nil) != declaresBody {
 		t.Errorf("%s: request body", op.name)
 	}
 	if op.public {

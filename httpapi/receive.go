@@ -24,8 +24,8 @@ func receive(c *request) *problem {
 	}, c.deliver)
 }
 
-// workerWaitSeconds is the length of every long poll of the workers in this project's clients. Nothing else
-// in a request tells them from a program that calls a client's receive method.
+// workerWaitSeconds is the length of every long poll of the workers in this project's clients. Up to 0.11.0, nothing
+// else in a request tells them from a program that calls a client's receive method.
 const workerWaitSeconds = 2
 
 // hasReceiveOptions reports whether a receive needs a complete command.
@@ -58,7 +58,8 @@ func (c *request) addressHash() uint32 {
 
 // receiveCommand returns a receive with the request's options.
 func (c *request) receiveCommand(op fsm.Op) *fsm.Command {
-	keyedByHand := c.hasReceiveKey() && c.query.waitSeconds != workerWaitSeconds
+	fromWorker := c.prefers(preferGuard) || c.query.waitSeconds == workerWaitSeconds
+	keyedByHand := c.hasReceiveKey() && !fromWorker
 	leaseSeconds := c.leaseSeconds()
 	return &fsm.Command{
 		Op: op, Spool: c.spool, Queue: c.queue, ReceiveKey: c.receiveKey, PerGroup: uint32(c.query.perGroup),
@@ -76,9 +77,8 @@ func (c *request) scopedReceiveKey() fsm.Fingerprint {
 
 func (c *request) hasReceiveKey() bool { return c.receiveKey != fsm.Fingerprint{} }
 
-// receiveWith runs a receive whose payloads total at most maxBytes. If there is no message, it
-// waits for as long as the request allows.
-func (c *request) receiveWith(maxBytes int64, tryReceive func(context.Context) (fsm.Result, error), deliver func(*fsm.Result) error) *problem {
+// beginReceive checks that this node can serve a receive, and reads its key.
+func (c *request) beginReceive() *problem {
 	if !c.loadSealer() {
 		return problemNoState
 	}
@@ -87,6 +87,15 @@ func (c *request) receiveWith(maxBytes int64, tryReceive func(context.Context) (
 	}
 	if c.query.receiveKey != "" {
 		c.receiveKey = c.scopedReceiveKey()
+	}
+	return nil
+}
+
+// receiveWith runs a receive whose payloads total at most maxBytes. If there is no message, it
+// waits for as long as the request allows.
+func (c *request) receiveWith(maxBytes int64, tryReceive func(context.Context) (fsm.Result, error), deliver func(*fsm.Result) error) *problem {
+	if p := c.beginReceive(); p != nil {
+		return p
 	}
 	begun := time.Now()
 	attempt := func(woken bool) (fsm.Result, error) {
@@ -167,7 +176,7 @@ func (c *request) deliver(r *fsm.Result) error {
 	c.linkTo(r.Trace)
 	c.setMetadata(r.Envelope, r.Reason, r.Origin, r.Publication, r.Priority)
 	c.setRetryBackoff(r)
-	c.setAlone(r.Retries, r.Reason)
+	c.setCrashTerms(r)
 	c.setIdentity(format.IdentityOf(r.StableID, r.First))
 	c.noteSQSFields(r.Envelope, r.Publication)
 	if err := c.respondBody(http.StatusOK, typePayload, r.Payload); err != nil {

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/spoolraft/spoolraft/fsm"
@@ -42,19 +43,34 @@ const headerAlone = "Spoolraft-Alone-Ms"
 // kills its worker only after a while does so alone.
 var aloneMs = [...]int{2_000, 20_000, 200_000, 3_600_000}
 
-// setAlone sets [headerAlone] if the only message of a response may have killed a worker, and has no retry left.
-func (c *request) setAlone(retries uint32, reason string) {
-	if retries == 0 || !c.wantsGuard() {
+// headerExpired says that the previous lease of one of a response's messages may have expired.
+const headerExpired = "Spoolraft-Expired"
+
+// setCrashTerms tells a worker how to treat the messages of a response, of which one may have killed a worker.
+func (c *request) setCrashTerms(r *fsm.Result) {
+	if !c.wantsGuard() {
 		return
 	}
+	deliveries := r.Deliveries
+	if len(deliveries) == 0 {
+		deliveries = []fsm.Delivery{{Retries: r.Retries, Reason: r.Reason}}
+	}
+	// A first expiry makes no suspect. Workers give a reason with every nack.
+	neverNacked := func(d fsm.Delivery) bool { return d.Retries > 0 && d.Reason == "" }
+	if r.Suspect || slices.ContainsFunc(deliveries, neverNacked) {
+		c.set(headerExpired, "true")
+	}
+	if r.Suspect && len(deliveries) == 1 {
+		c.setAlone(deliveries[0].Retries)
+	}
+}
+
+// setAlone sets [headerAlone] if a suspect has no retry left.
+func (c *request) setAlone(retries uint32) {
 	s := c.s.broker.QueueSettings(c.spool, c.queue)
 	isGuarded := !s.UnlimitedRetries && s.MaxRetries > 0 && retries >= s.MaxRetries
-	if !isGuarded {
-		return
-	}
-	added := int(retries - s.MaxRetries)
-	followsExpiry := added > 0 || reason == "" // Workers give a reason with every nack.
-	if followsExpiry {
+	if isGuarded {
+		added := int(retries - s.MaxRetries)
 		c.set(headerAlone, strconv.Itoa(aloneMs[min(added, len(aloneMs)-1)]))
 	}
 }

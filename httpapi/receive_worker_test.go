@@ -60,6 +60,20 @@ func TestALastAttemptCountsOnlyAfterAPlainRenewal(t *testing.T) {
 	}
 }
 
+func TestALoweredLimitGivesANackedMessageNoTurn(t *testing.T) {
+	s, b := newDeliveryServer(t, `{"maxRetries":10,"leaseTimeoutSeconds":10}`)
+	lease := leaseOne(t, s)
+	for range 3 {
+		wantStatus(t, do(s, "POST", spoolURL+"/nack", "", headerLease, lease, headerReason, "timeout"), 204)
+		lease = recv(t, s).lease
+	}
+	wantStatus(t, do(s, "POST", spoolURL+"/nack", "", headerLease, lease, headerReason, "timeout"), 204)
+	wantStatus(t, do(s, "PATCH", testQueue, `{"maxRetries":1}`), 200)
+	wantHeaders(t, do(s, "POST", testQueue+"/recv", "", "Prefer", preferGuard), 200, headerAlone, "", headerExpired, "")
+	b.advance(time.Minute)
+	wantHeaders(t, do(s, "POST", testQueue+"/recv", "", "Prefer", preferGuard), 200, headerAlone, "3600000", headerExpired, "true")
+}
+
 func TestADeadLetterSaysThatItsLeaseExpired(t *testing.T) {
 	s, b := newDeliveryServer(t, `{"maxRetries":1,"leaseTimeoutSeconds":10}`)
 	wantStatus(t, do(s, "POST", spoolURL+"/nack", "", headerLease, leaseOne(t, s), headerReason, "timeout"), 204)

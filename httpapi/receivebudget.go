@@ -32,12 +32,17 @@ func (c *request) receiveWithinBudget(maxBytes int64, woken bool, tryReceive fun
 		return fsm.Result{}, errNoMemory
 	}
 	r, err := tryReceive(c.receiveContext(maxBytes))
+	c.reserveOnly(&r)
+	return r, err
+}
+
+// reserveOnly reduces the reservation of a receive to the size of its result.
+func (c *request) reserveOnly(r *fsm.Result) {
 	bytes := len(r.Payload) + r.Envelope.Len()
 	for i := range r.Deliveries {
 		bytes += len(r.Deliveries[i].Payload) + r.Deliveries[i].Envelope.Len()
 	}
 	c.responseMemory.Set(int64(bytes))
-	return r, err
 }
 
 // probe calls [Broker.Probe] for the request's receive. It is a function of its own, so that its command is not on the

@@ -61,16 +61,28 @@ func (c *request) respond(status int) {
 	c.w.WriteHeader(status)
 }
 
-// respondBody writes a response with a body. An error means that the client cannot have
+// respondBody writes a response with a body, which may be in several pieces. An error means that the client cannot have
 // received all of it.
-func (c *request) respondBody(status int, contentType, body string) error {
+func (c *request) respondBody(status int, contentType string, body ...string) error {
+	length := 0
+	for _, piece := range body {
+		length += len(piece)
+	}
 	c.set(echo.HeaderContentType, contentType)
-	c.set(echo.HeaderContentLength, strconv.Itoa(len(body)))
-	c.holdWhileWriting(len(body))
+	c.set(echo.HeaderContentLength, strconv.Itoa(length))
+	c.holdWhileWriting(length)
 	c.wrote, c.status = true, status
 	c.w.WriteHeader(status)
 	c.bytesOut = 0
-	return c.write(body)
+	for _, piece := range body {
+		if c.bytesOut > 0 {
+			c.extendWriteDeadline()
+		}
+		if err := c.write(piece); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // write writes a response's body, or a part of it.

@@ -38,6 +38,7 @@ type operation struct {
 	query        paramSet
 	body         bodyRule
 	lane         lane
+	bodySettles  bool   // its body has only settlements, so it takes the memory of their lane
 	command      fsm.Op // for an ack, nack or other settlement, the command to propose; all settlements share one handler
 	run          func(*request) *problem
 }
@@ -135,8 +136,11 @@ var operations = []operation{
 		headers: takesLease | takesTarget | takesMessage, query: paramHandle.bit() | paramRepeatable.bit(), body: bodyPayload, lane: laneAckAndSend, run: ackAndSend},
 
 	{name: "send_batch", method: http.MethodPost, path: queuePath + "/send-batch", scope: ScopeSend, query: paramHandle.bit() | paramRepeatable.bit(), body: bodyBatch, run: sendBatch},
-	{name: "receive_batch", method: http.MethodPost, path: queuePath + "/recv-batch", scope: ScopeReceive, query: paramMax.bit() | paramWait.bit() | receiveOptions | paramPerGroup.bit() | paramLeasesOnly.bit(), run: receiveBatch},
+	{name: "receive_batch", method: http.MethodPost, path: queuePath + "/recv-batch", scope: ScopeReceive, query: paramMax.bit() | paramWait.bit() | receiveOptions | paramPerGroup.bit() | paramLeasesOnly.bit(),
+		body: bodyBatch, bodySettles: true, run: receiveBatch},
 	{name: "settle_batch", method: http.MethodPost, path: spoolPath + "/settle-batch", scope: ScopeReceive, query: paramRepeatable.bit(), body: bodyBatch, lane: laneSettlements, run: settleBatch},
+	{name: "ack_and_send_batch", method: http.MethodPost, path: spoolPath + "/ack-and-send-batch", scope: ScopeSend | ScopeReceive,
+		headers: takesTarget, query: paramRepeatable.bit(), body: bodyBatch, lane: laneAckAndSend, run: ackAndSendBatch},
 
 	{name: "cluster_overview", method: http.MethodGet, path: clusterPath, cluster: true, scope: ScopeAdmin, run: clusterOverview},
 	{name: "cluster_remove", method: http.MethodDelete, path: clusterPath + "/nodes/:node", cluster: true, scope: ScopeAdmin, query: paramInstance.bit(), run: removeNode},

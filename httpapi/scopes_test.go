@@ -20,7 +20,7 @@ var routesByScopes = map[string]string{
 	"receive": `receive receive_batch ack nack release postpone take_back fail discard renew recover run_now settle_batch job_put job_stop
 		sqs_receive_message sqs_delete_message sqs_delete_message_batch sqs_change_message_visibility sqs_change_message_visibility_batch
 		sqs_purge_queue sqs_cancel_message_move_task`,
-	"send,receive":              "ack_and_send sqs_start_message_move_task",
+	"send,receive":              "ack_and_send ack_and_send_batch sqs_start_message_move_task",
 	"receive or peek":           "inspect preview",
 	"read,peek or read,receive": "messages_search",
 	"read": `troubles queue_get queues_list stats history tenants_list messages_list reasons_list messages_find messages_trail jobs_list

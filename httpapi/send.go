@@ -43,12 +43,7 @@ func (c *request) store(command *fsm.Command) *problem {
 	command.Spool, command.Queue, command.Topic = c.spool, c.queue, c.topic
 	c.send.Fill(command)
 	result, p := c.do(command)
-	// Count the requests whose deduplication key had already been used. A plain send reports that as
-	// CodeDuplicate, and an ack-and-send as CodeDedupClaimed. For an ack-and-send, CodeDuplicate means only
-	// that the request itself was already applied.
-	if result.Code == fsm.CodeDuplicate && command.Op == fsm.OpSend || result.Code == fsm.CodeDedupClaimed {
-		c.s.metrics.dedupHits.Inc()
-	}
+	c.countDedupHit(&result)
 	if p != nil {
 		return p
 	}
@@ -63,10 +58,20 @@ func (c *request) store(command *fsm.Command) *problem {
 	}
 	c.warnIfUngrouped(&result)
 	if c.topic != "" {
-		c.set(headerCopies, strconv.Itoa(len(result.Targets)))
+		c.set(headerCopies, strconv.Itoa(result.Copies()))
 	}
 	c.respond(http.StatusCreated)
 	return nil
+}
+
+// countDedupHit counts a message whose deduplication key had already been used. A plain send reports that as
+// CodeDuplicate, and an ack-and-send as CodeDedupClaimed. For an operation on a lease, CodeDuplicate means only
+// that the request itself was already applied.
+func (c *request) countDedupHit(r *fsm.Result) {
+	usesLease := c.op.lane != laneCommon
+	if r.Code == fsm.CodeDuplicate && !usesLease || r.Code == fsm.CodeDedupClaimed {
+		c.s.metrics.dedupHits.Inc()
+	}
 }
 
 // checkSize applies the payload limit, which includes the attributes, the group and the tenant.

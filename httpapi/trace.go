@@ -187,7 +187,7 @@ func (c *request) describeMessaging() {
 	var operationType attribute.KeyValue
 	name := c.nativeName()
 	switch {
-	case name == "send", name == "send_batch", name == "ack_and_send", name == "publish", name == "publish_batch":
+	case name == "send", name == "send_batch", name == "ack_and_send", name == "ack_and_send_batch", name == "publish", name == "publish_batch":
 		operationType = semconv.MessagingOperationTypeSend
 	case c.isReceive():
 		operationType = semconv.MessagingOperationTypeReceive

@@ -48,8 +48,8 @@ groups:
               operation=~"(sqs_|sns_|ack_and_)?(send|publish).*",
               outcome!~"ok|duplicate|client_gone|call_forgotten|dedup_in_flight|dedup_claimed|stale_token|unavailable|operation_unconfirmed"}[3m]) > 0
             or rate(spoolraft_http_batch_items_total{
-              operation=~"(sqs_|sns_)?(send|publish).*",
-              outcome!~"ok|duplicate|call_forgotten|dedup_in_flight|predecessor_failed|unavailable|operation_unconfirmed"}[3m]) > 0
+              operation=~"(sqs_|sns_|ack_and_)?(send|publish).*",
+              outcome!~"ok|duplicate|call_forgotten|dedup_in_flight|dedup_claimed|stale_token|predecessor_failed|unavailable|operation_unconfirmed"}[3m]) > 0
             or rate(spoolraft_http_requests_total{operation=~"(sqs_)?receive.*", outcome=~"unauthenticated|forbidden|account_blocked"}[3m]) > 0
             or rate(spoolraft_http_requests_total{operation="deliver", outcome=~"channel_not_found|channel_quarantined"}[3m]) > 0
           )

@@ -438,6 +438,9 @@ func (m *Model) sendInOrder(c *fsm.Command) fsm.Result {
 			return r
 		}
 		sent = append(sent, fsm.Sent{ID: r.ID, Duplicate: r.Code == fsm.CodeDuplicate})
+		if m.rules >= 35 {
+			sent[i].Copies = len(r.Targets)
+		}
 		spare := make(map[uint64]int)
 		for _, number := range targets {
 			spare[number]++

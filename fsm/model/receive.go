@@ -94,6 +94,7 @@ func (m *Model) receive(c *fsm.Command) fsm.Result {
 	}
 	r := m.deliver(q, c, granted)
 	r.ID = cmp.Or(gained, r.ID)
+	r.Suspect = c.Guard && out.hasSuspect
 	return r
 }
 

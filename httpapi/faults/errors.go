@@ -49,7 +49,7 @@ func failNative(w http.ResponseWriter, r *rule, t target, requestID string) {
 			"Look for a subscriber with a backlog, and consume its messages, shorten its retention or raise the quota, and then retry."
 	}
 	encoding := batch.ForContentType(t.contentType)
-	if items := t.countItems(encoding); items > 0 && r.failsItems() {
+	if items := t.countItems(); items > 0 && r.failsItems() {
 		failure := &batch.Failure{Kind: e.Kind, Message: e.Message, Details: e.Details, RetryAfterSeconds: e.retryAfterSeconds}
 		results := slices.Repeat([]batch.Result{{Status: e.status, Failure: failure}}, items)
 		w.Header().Set(headerRequestID, requestID)
@@ -76,12 +76,12 @@ func (r *rule) failsItems() bool { return r.PerItem || r.Fault == fault409 || r.
 
 // countItems returns the number of outcomes in the response to a batch. It is 0 for a malformed batch, and for
 // any other request.
-func (t target) countItems(encoding batch.Encoding) int {
-	switch t.operation.name {
-	case "send_batch", "publish_batch":
-		items, _ := encoding.DecodeSends(string(t.body))
+func (t target) countItems() int {
+	switch {
+	case t.operation.sendsBatch():
+		items, _ := t.sends()
 		return len(items)
-	case "settle_batch":
+	case t.operation.name == "settle_batch":
 		return len(t.attempts)
 	}
 	return 0

@@ -142,7 +142,7 @@ func (i *Injector) serve(api http.Handler, ports []*Port, w http.ResponseWriter,
 	}
 	body := readAhead(w, r)
 	t.contentType, t.body = r.Header["Content-Type"], body
-	t.attempts = attemptsOf(&t.operation, r, body)
+	t.attempts = t.attemptsOf(r)
 	t.messages = t.messagesOf(r.Header)
 	i.serveTarget(api, ports, w, r, t, body)
 }

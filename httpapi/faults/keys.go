@@ -43,7 +43,7 @@ func (t target) hasKeys() bool {
 	if t.idempotencyKey != "" {
 		return true
 	}
-	items, err := batch.ForContentType(t.contentType).DecodeSends(string(t.body))
+	items, err := t.sends()
 	for _, item := range items {
 		if item.Err == nil && !item.Keyed {
 			return false
@@ -57,7 +57,7 @@ func (t target) messagesOf(h http.Header) (messages []attempt) {
 	var keys []string
 	switch text := h.Get("Spooler-Dedup-String"); {
 	case t.operation.sendsBatch():
-		items, _ := batch.ForContentType(t.contentType).DecodeSends(string(t.body)) // The API reports an error to the client.
+		items, _ := t.sends() // The API reports an error to the client.
 		for _, item := range items {
 			keys = append(keys, t.keyOfItem(item))
 		}

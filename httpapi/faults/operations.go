@@ -25,7 +25,7 @@ type operation struct {
 // stores reports whether the operation stores messages.
 func (o *operation) stores() bool {
 	switch o.name {
-	case "send", "send_batch", "ack_and_send", "publish", "publish_batch", "deliver":
+	case "send", "send_batch", "ack_and_send", "ack_and_send_batch", "publish", "publish_batch", "deliver":
 		return true
 	}
 	return false
@@ -46,7 +46,7 @@ func (o *operation) set() string {
 	switch o.name {
 	case "receive", "receive_batch":
 		return setReceives
-	case "ack", "nack", "release", "postpone", "fail", "discard", "ack_and_send", "settle_batch":
+	case "ack", "nack", "release", "postpone", "fail", "discard", "ack_and_send", "ack_and_send_batch", "settle_batch":
 		return setSettlements
 	}
 	return ""
@@ -57,7 +57,12 @@ func (o *operation) keyed() bool {
 	return o.name == "send" || o.name == "publish" || o.name == "ack_and_send"
 }
 
-func (o *operation) sendsBatch() bool { return o.name == "send_batch" || o.name == "publish_batch" }
+func (o *operation) sendsBatch() bool {
+	return o.name == "send_batch" || o.name == "publish_batch" || o.name == "ack_and_send_batch"
+}
+
+// acksAndSends reports whether the operation with this name is an ack-and-send, whose target is in a header.
+func acksAndSends(name string) bool { return strings.HasPrefix(name, "ack_and_send") }
 
 // forOneMessage returns the operation that stores one message as o does, or "" if o stores none in a spool.
 func (o *operation) forOneMessage() string {
@@ -70,7 +75,7 @@ func (o *operation) forOneMessage() string {
 // operations lists all operations under /v1.
 var operations = func() (all []operation) {
 	for _, r := range httpapi.Routes() {
-		inHeader := r.Name == "ack_and_send"
+		inHeader := acksAndSends(r.Name)
 		all = append(all, operation{
 			name: r.Name, method: r.Method, path: r.Path,
 			read:  r.Method == http.MethodGet || r.Name == "inspect" || r.Name == "preview",
@@ -125,6 +130,15 @@ type target struct {
 	sqs         *sqs.Call // nil for a native request
 }
 
+// sends decodes the messages of a native batch.
+func (t target) sends() ([]batch.Send, error) {
+	encoding := batch.ForContentType(t.contentType)
+	if acksAndSends(t.operation.name) {
+		return encoding.DecodeAckAndSends(string(t.body))
+	}
+	return encoding.DecodeSends(string(t.body))
+}
+
 func targetOf(r *http.Request) target {
 	method := r.Method
 	if method == http.MethodHead {
@@ -147,7 +161,7 @@ func targetOf(r *http.Request) target {
 			t.key = cmp.Or(t.key, t.idempotencyKey)
 		}
 		t.spool, t.queue, t.topic = names[":spool"], names[":queue"], names[":topic"]
-		if op.name == "ack_and_send" {
+		if acksAndSends(op.name) {
 			t.queue, t.topic = r.Header.Get(headerQueue), r.Header.Get(headerTopic)
 		}
 		return t
@@ -167,19 +181,32 @@ var itemOperations = map[fsm.Op]string{
 	fsm.OpAck: "ack", fsm.OpNack: "nack", fsm.OpRelease: "release", fsm.OpFail: "fail", fsm.OpDiscard: "discard", fsm.OpRenew: "renew",
 }
 
-// attemptsOf returns the receives and lease operations (such as acks) that a request contains. A
-// settle-batch request contains one for each item.
-func attemptsOf(op *operation, r *http.Request, body []byte) (attempts []attempt) {
-	switch {
+func (a attempt) isSettlement() bool { return (&operation{name: a.operation}).set() == setSettlements }
+
+// attemptsOf returns the receives and lease operations (such as acks) that a native request contains. It ignores a
+// malformed body, which the API reports to the client.
+func (t target) attemptsOf(r *http.Request) (attempts []attempt) {
+	switch op := &t.operation; {
 	case op.set() == setReceives:
-		return []attempt{{"receive", r.URL.Query().Get("receiveKey")}}
+		return append(t.settlements(), attempt{"receive", r.URL.Query().Get("receiveKey")})
 	case op.name == "settle_batch":
-		items, _ := batch.ForContentType(r.Header["Content-Type"]).DecodeSettlements(string(body)) // Ignore the error, because the API reports it to the client.
+		return t.settlements()
+	case op.name == "ack_and_send_batch":
+		items, _ := t.sends()
 		for _, item := range items {
-			attempts = append(attempts, attempt{itemOperations[item.Op], item.Lease})
+			attempts = append(attempts, attempt{"ack_and_send", item.Lease})
 		}
 	case op.set() == setSettlements:
 		return []attempt{{op.name, r.Header.Get("Spooler-Lease")}}
+	}
+	return attempts
+}
+
+// settlements returns the operations on leases in the body of a request.
+func (t target) settlements() (attempts []attempt) {
+	items, _ := batch.ForContentType(t.contentType).DecodeSettlements(string(t.body))
+	for _, item := range items {
+		attempts = append(attempts, attempt{itemOperations[item.Op], item.Lease})
 	}
 	return attempts
 }

@@ -125,7 +125,7 @@ func newRule(id uint64, s spec) *rule {
 }
 
 // match reports whether r.Operation selects the request t, or at least one item of t if t is a batch. For
-// example, "ack" selects a settle-batch request that contains an ack.
+// example, "ack" selects a settle-batch or a receive that contains an ack.
 //
 // match also returns the attempts that count toward r.FirstOfKey, the limit on faults per key:
 //   - If r.Operation is empty, or stores a message and t stores any in the same way, match returns t.messages.
@@ -137,7 +137,11 @@ func (r *rule) match(t target) (attempts []attempt, ok bool) {
 	case r.Operation == t.operation.name, r.Operation == t.operation.set():
 		return t.attempts, true
 	}
-	attempts = slices.DeleteFunc(slices.Clone(t.attempts), func(a attempt) bool { return a.operation != r.Operation })
+	for _, a := range t.attempts {
+		if a.operation == r.Operation || r.Operation == setSettlements && a.isSettlement() {
+			attempts = append(attempts, a)
+		}
+	}
 	return attempts, len(attempts) > 0
 }
 

@@ -47,9 +47,11 @@ func (a *Controller) Accept(items ...*propose.Item) {
 
 // screen reports whether a command should go to the batcher now. If not, screen has arranged for its outcome.
 func (a *Controller) screen(i *propose.Item) (submit bool) {
+	// A receive in a larger call follows settlements, which may unblock a message.
+	isLoneReceive := receives(i.Command()) && i.IsAlone()
 	switch {
 	case !a.admit(i):
-	case receives(i.Command()) && !a.mayFindMessage(i.Command()):
+	case isLoneReceive && !a.mayFindMessage(i.Command()):
 		a.cfg.Confirmer.Confirm(func(leads bool) { a.settleEmptyReceive(i, leads) })
 	case probes(i.Command()):
 		i.Resolve(wouldFind)

@@ -344,6 +344,7 @@ func (b *Batcher) end(p *proposal, a *replica.Applied, err error) {
 	}
 	took := time.Since(p.begun)
 	b.cfg.Observe(p.commands, took)
+	hasSeveralCalls := len(p.items) > 0 && len(firstCall(p.items)) < len(p.items)
 	for n, i := range p.items {
 		i.leave()
 		p.describe(i, a)
@@ -366,7 +367,7 @@ func (b *Batcher) end(p *proposal, a *replica.Applied, err error) {
 		b.queue.limiter.abandon(p.mark)
 	}
 	b.inFlight = slices.DeleteFunc(b.inFlight, func(other *proposal) bool { return other == p })
-	b.onEntryEnded(len(p.items))
+	b.onEntryEnded(len(p.items), hasSeveralCalls)
 	b.mu.Unlock()
 	b.step()
 }

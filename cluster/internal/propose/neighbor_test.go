@@ -136,7 +136,7 @@ func TestAJobsSendWaitsForItsReceiveUntilTheNextCommit(t *testing.T) {
 		p.expect(t, "the send waits, and no batch passes it")
 		p.add(0, 10)
 		p.inFlight = nil
-		p.onEntryEnded(1)
+		p.onEntryEnded(1, false)
 		p.expect(t, "it shares an entry with what has arrived since", 3, 4)
 		p.ExpectReceive()
 		p.add(0, 10)
@@ -153,7 +153,7 @@ func TestAFloodOfJobsLeavesTheImportAnEntryInFlight(t *testing.T) {
 		for step := 0; p.queue.bytes >= MaxBatchBytes; step++ {
 			if len(p.inFlight) > 0 && dice.IntN(2) == 0 {
 				p.inFlight = p.inFlight[1:]
-				p.onEntryEnded(1)
+				p.onEntryEnded(1, false)
 			}
 			p.ExpectReceive()
 			p.add(0, 10)

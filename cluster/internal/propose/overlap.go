@@ -193,11 +193,11 @@ func (b *Batcher) worthAnEntry() bool {
 // If the network is fast and no other entry is in flight, it delays the next entry for up to holdTime,
 // until about the same number of commands is queued. That gives the callers who just got their results
 // time to submit their next commands, which can then share one entry. There is no delay after an entry
-// with a single command, so a lone caller never waits.
-func (b *Batcher) onEntryEnded(commands int) {
+// with a single call, so a lone caller never waits.
+func (b *Batcher) onEntryEnded(commands int, hasSeveralCalls bool) {
 	b.networkDelay = b.cfg.RoundTrip()
 	b.turns.receiveFollows = false
-	if len(b.inFlight) == 0 && commands > 1 && !b.overlapsSmallEntries() {
+	if len(b.inFlight) == 0 && hasSeveralCalls && !b.overlapsSmallEntries() {
 		b.awaitCallers(commands - commands/8)
 	}
 }

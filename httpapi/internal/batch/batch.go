@@ -32,15 +32,16 @@ const (
 type Encoding interface {
 	MediaType() string
 	DecodeSends(body string) ([]Send, error)
+	DecodeAckAndSends(body string) ([]Send, error)
 	DecodeSettlements(body string) ([]Settlement, error)
 	EncodeResults(results []Result) []byte
 	// EncodeDeliveries encodes the response to a batch receive. An encoding whose output can be much larger
 	// than the messages first calls reserve to ask for that memory. If reserve returns false, EncodeDeliveries
 	// returns nil.
-	EncodeDeliveries(deliveries []Delivery, reserve func(bytes int) bool) []byte
+	EncodeDeliveries(deliveries []Delivery, reserve func(bytes int) bool) Pieces
 }
 
-// Send is one item of a send-batch. If Err is set, only GroupKey has a meaning.
+// Send is one item of a send-batch or an ack-and-send-batch. If Err is set, only GroupKey has a meaning.
 type Send struct {
 	input.Send
 	// GroupKey is the item's [fsm.GroupKey]. An invalid item has it too, because the group's later items must then be
@@ -49,6 +50,7 @@ type Send struct {
 	Err      error
 
 	Provenance string // from an export, and not yet validated
+	Lease      string // that an ack-and-send ends
 }
 
 // Settlement is one item of a settle-batch request: an operation on a lease, such as an ack, a nack or a
@@ -70,6 +72,8 @@ type Result struct {
 	Status           int
 	ID               fsm.MessageID // the id of the message that a send stored
 	Handle           string
+	HasCopies        bool
+	Copies           int      // how many queues a publish has reached
 	LeaseExpiresAtMs int64    // the new expiry time of a renewed lease
 	Failure          *Failure // nil if the item succeeded
 }
@@ -87,6 +91,9 @@ type Delivery struct {
 	*fsm.Delivery
 	Lease string
 }
+
+// Pieces is the body of a response, which can refer to payloads instead of copying them.
+type Pieces []string
 
 // These are the names by which errors refer to an item's fields, in either encoding.
 const (

@@ -62,19 +62,19 @@ func TestGoldenBatches(t *testing.T) {
 		{Status: 503, Failure: &Failure{Message: "m.", RetryAfterSeconds: 300}},
 		{Status: 507, Failure: &Failure{Kind: "spool_full", Message: "m.", Details: map[string]any{"limit": "messages", "max": 7}}},
 	})))
-	line("deliveries", string(binaryEncoding{}.EncodeDeliveries([]Delivery{
+	line("deliveries", strings.Join(binaryEncoding{}.EncodeDeliveries([]Delivery{
 		{&fsm.Delivery{ID: fsm.MessageID{Queue: 300, Message: 1 << 40}, Retries: 3, LeaseExpiresAtMs: 1_767_323_045_678, Payload: "\x00payload"}, "AQEBAbf23vCbNWC1wBgDbQ"},
 		{&fsm.Delivery{ID: fsm.MessageID{Queue: 1, Message: 1}}, "a"},
-	}, nil)))
+	}, nil), ""))
 
 	const trace = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"
 	if got := must(binaryEncoding{}.DecodeSends(batches["traced sends"]))[0]; got.Payload != "payload" || got.Trace.String() != trace {
 		t.Errorf("a traced item is %+v", got)
 	}
-	line("traced deliveries", string(binaryEncoding{traced: true}.EncodeDeliveries([]Delivery{
+	line("traced deliveries", strings.Join(binaryEncoding{traced: true}.EncodeDeliveries([]Delivery{
 		{&fsm.Delivery{ID: fsm.MessageID{Queue: 300, Message: 1}, Trace: fsm.ParseTraceContext(trace), Payload: "payload"}, "a"},
 		{&fsm.Delivery{ID: fsm.MessageID{Queue: 1, Message: 1}}, "a"},
-	}, nil)))
+	}, nil), ""))
 }
 
 // TestDocumentedBatch decodes the example batch in FORMAT.md.

@@ -19,6 +19,7 @@ type binaryEncoding struct {
 	routing  bool // If set, the metadata includes each delivery's tenant and topic. A client that did not ask for them would mistake these fields for the start of the payload.
 	stable   bool // If set, the metadata includes the ids that survive a move.
 	priority bool // If set, the metadata includes priorities.
+	copies   bool // If set, the outcome of a publish includes its copies.
 }
 
 func (binaryEncoding) MediaType() string { return BinaryType }
@@ -37,6 +38,7 @@ const (
 	kindSendOptions = 8  // sends with options
 	kindPriorities  = 9  // deliveries with metadata and priorities
 	kindImports     = 10 // sends with provenances and options
+	kindAckAndSends = 11 // sends with leases and options
 )
 
 // These flags mark the optional fields of a send.
@@ -87,6 +89,7 @@ const (
 	resultHandle
 	resultLeaseExpiresAt
 	resultFailure
+	resultCopies
 )
 
 // scanner reads binary data without copying it. After the first failure, it has no data left
@@ -189,6 +192,14 @@ func (binaryEncoding) DecodeSends(body string) (items []Send, err error) {
 		} else {
 			item.Err = item.readBinaryWithOptions(s)
 		}
+	})
+	return items, err
+}
+
+func (binaryEncoding) DecodeAckAndSends(body string) (items []Send, err error) {
+	err = scanItems(body, kindAckAndSends, func(n int) { items = make([]Send, n) }, func(i int, s scanner) {
+		items[i].Lease = s.sized()
+		items[i].Err = items[i].readBinaryWithOptions(s)
 	})
 	return items, err
 }
@@ -334,17 +345,17 @@ func appendBatchText(b []byte, text string) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(text))), text...)
 }
 
-func (binaryEncoding) EncodeResults(results []Result) []byte {
+func (e binaryEncoding) EncodeResults(results []Result) []byte {
 	b := appendBatchHead(make([]byte, 0, 16+16*len(results)), kindResults, len(results))
 	var item []byte
 	for i := range results {
-		item = results[i].appendBinary(item[:0])
+		item = results[i].appendBinary(item[:0], e)
 		b = append(binary.AppendUvarint(b, uint64(len(item))), item...)
 	}
 	return b
 }
 
-func (r *Result) appendBinary(b []byte) []byte {
+func (r *Result) appendBinary(b []byte, e binaryEncoding) []byte {
 	b = binary.AppendUvarint(b, uint64(r.Status))
 	at := len(b)
 	b = append(b, 0)
@@ -368,10 +379,19 @@ func (r *Result) appendBinary(b []byte) []byte {
 		b = appendBatchText(b, f.Message)
 		b = append(b, f.detailsJSON()...)
 	}
+	if r.HasCopies && e.copies {
+		b[at] |= resultCopies
+		b = binary.AppendUvarint(b, uint64(r.Copies))
+	}
 	return b
 }
 
-func (e binaryEncoding) EncodeDeliveries(deliveries []Delivery, _ func(int) bool) []byte {
+// ownPieceBytes is the size from which copying a payload costs more than writing it by itself.
+const ownPieceBytes = 32 << 10
+
+func (d *Delivery) hasOwnPiece() bool { return len(d.Payload) >= ownPieceBytes }
+
+func (e binaryEncoding) EncodeDeliveries(deliveries []Delivery, _ func(int) bool) (pieces Pieces) {
 	size, kind := 16, byte(kindDeliveries)
 	switch {
 	case e.metadata && e.priority && slices.ContainsFunc(deliveries, func(d Delivery) bool { return d.Priority > 0 }):
@@ -382,7 +402,11 @@ func (e binaryEncoding) EncodeDeliveries(deliveries []Delivery, _ func(int) bool
 		kind = kindTraced
 	}
 	for i := range deliveries {
-		size += 114 + len(deliveries[i].Payload) + deliveries[i].Envelope.Len()
+		d := &deliveries[i]
+		size += 114 + d.Envelope.Len()
+		if !d.hasOwnPiece() {
+			size += len(d.Payload)
+		}
 	}
 	b := appendBatchHead(make([]byte, 0, size), kind, len(deliveries))
 	var head []byte
@@ -403,9 +427,15 @@ func (e binaryEncoding) EncodeDeliveries(deliveries []Delivery, _ func(int) bool
 			head = appendBatchText(head, d.Trace.String())
 		}
 		b = binary.AppendUvarint(b, uint64(len(head)+len(d.Payload)))
-		b = append(append(b, head...), d.Payload...)
+		b = append(b, head...)
+		if d.hasOwnPiece() {
+			pieces = append(pieces, input.AsString(b), d.Payload)
+			b = b[len(b):]
+		} else {
+			b = append(b, d.Payload...)
+		}
 	}
-	return b
+	return append(pieces, input.AsString(b))
 }
 
 func (d *Delivery) appendMetadata(b []byte, e binaryEncoding) []byte {

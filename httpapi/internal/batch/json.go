@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -69,12 +70,18 @@ func readItems(r *jsonscan.Reader, read func(*jsonscan.Reader)) error {
 // guessItems returns a capacity for the items of a body, from a text that each of them usually has once.
 func guessItems(body, inEach string) int { return min(strings.Count(body, inEach), MaxItems) }
 
-func (jsonEncoding) DecodeSends(body string) ([]Send, error) {
+func (jsonEncoding) DecodeSends(body string) ([]Send, error) { return decodeSends(body, sendFields) }
+
+func (jsonEncoding) DecodeAckAndSends(body string) ([]Send, error) {
+	return decodeSends(body, ackAndSendFields)
+}
+
+func decodeSends(body string, fields []string) ([]Send, error) {
 	items := make([]Send, 0, guessItems(body, `"payload`))
 	err := eachJSONItem(body, func(r *jsonscan.Reader) {
 		items = append(items, Send{})
 		item, start := &items[len(items)-1], r.InputOffset()
-		if err := item.readJSON(r); err != nil {
+		if err := item.readJSON(r, fields); err != nil {
 			*item = Send{GroupKey: groupKeyOfJSON(r.Since(start)), Err: err}
 		}
 	})
@@ -91,7 +98,7 @@ func CheckSend(item []byte) error {
 	}
 	r := jsonscan.Open(input.AsString(item))
 	defer r.Close()
-	return new(Send).readJSON(r)
+	return new(Send).readJSON(r, sendFields)
 }
 
 // groupKeyOfJSON returns the [fsm.GroupKey] of an item that failed validation.
@@ -109,15 +116,19 @@ func groupKeyOfJSON(item string) string {
 	return fsm.GroupKey(tenant, group)
 }
 
-var sendFields = []string{"payload", "payloadBase64", "dedupString", "dedupHash", "delaySeconds", "traceparent", "attributes", "group", "tenant", "deliverAt", "priority", "provenance"}
+var (
+	messageFields    = []string{"payload", "payloadBase64", "dedupString", "dedupHash", "delaySeconds", "traceparent", "attributes", "group", "tenant", "deliverAt", "priority"}
+	sendFields       = slices.Concat(messageFields, []string{"provenance"})
+	ackAndSendFields = slices.Concat(messageFields, []string{"lease"})
+)
 
-func (item *Send) readJSON(r *jsonscan.Reader) error {
+func (item *Send) readJSON(r *jsonscan.Reader, fields []string) error {
 	payloads := 0
 	var tenant, group string
 	var attributes map[string]string
-	err := input.NextObject("item", r, sendFields, func(field int, value string) error {
+	err := input.NextObject("item", r, fields, func(field int, value string) error {
 		var ok bool
-		switch name := sendFields[field]; name {
+		switch name := fields[field]; name {
 		case "payload":
 			payloads++
 			if item.Payload, ok = jsonscan.Text(value); !ok {
@@ -132,6 +143,8 @@ func (item *Send) readJSON(r *jsonscan.Reader) error {
 			if item.Provenance, ok = jsonBase64(value); !ok {
 				return input.Errorf("The field provenance of the item must be the string that spoolraft export wrote")
 			}
+		case "lease":
+			item.Lease, _ = jsonscan.Text(value) // A value that is not a string yields "", which is an invalid lease.
 		case "delaySeconds":
 			return item.SetDelay(itemDelay, "deliverAt", value)
 		case "priority":
@@ -265,6 +278,9 @@ func (r *Result) appendJSON(b []byte) []byte {
 	if r.Handle != "" {
 		b = append(append(append(b, `,"handle":"`...), r.Handle...), '"')
 	}
+	if r.HasCopies {
+		b = strconv.AppendInt(append(b, `,"copies":`...), int64(r.Copies), 10)
+	}
 	if r.LeaseExpiresAtMs != 0 {
 		b = append(format.AppendTime(append(b, `,"leaseExpiresAt":"`...), r.LeaseExpiresAtMs), '"')
 	}
@@ -289,7 +305,7 @@ func (f *Failure) appendJSON(b []byte) []byte {
 	return b
 }
 
-func (jsonEncoding) EncodeDeliveries(deliveries []Delivery, reserve func(bytes int) bool) []byte {
+func (jsonEncoding) EncodeDeliveries(deliveries []Delivery, reserve func(bytes int) bool) Pieces {
 	size := 64
 	for i := range deliveries {
 		size += deliveries[i].estimateJSON()
@@ -304,7 +320,7 @@ func (jsonEncoding) EncodeDeliveries(deliveries []Delivery, reserve func(bytes i
 		}
 		b = deliveries[i].appendJSON(b)
 	}
-	return append(b, "]}\n"...)
+	return Pieces{input.AsString(append(b, "]}\n"...))}
 }
 
 // estimateJSON returns approximately how many bytes appendJSON appends. Because of escapes, the JSON can

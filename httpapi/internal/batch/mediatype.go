@@ -10,7 +10,8 @@ import (
 // header. The response has the same encoding.
 func ForContentType(values []string) Encoding {
 	if len(values) == 1 && isBinary(values[0]) {
-		return binaryEncoding{}
+		_, parameters, _ := strings.Cut(values[0], ";")
+		return binaryEncoding{copies: parameter(parameters, "copies") == "1"}
 	}
 	return jsonEncoding{}
 }

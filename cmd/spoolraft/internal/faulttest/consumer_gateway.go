@@ -92,7 +92,8 @@ func (g *gateway) forward(w http.ResponseWriter, r *http.Request, node string) e
 	receives := request.receivesFrom(g.queue)
 	if receives {
 		g.received.Store(true)
-	} else if request.acks() {
+	}
+	if request.acks() {
 		if err := g.hold(ack, done); err != nil {
 			return err
 		}

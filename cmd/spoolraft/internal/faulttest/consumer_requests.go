@@ -49,9 +49,9 @@ func (r consumerRequest) delivers(status int, response []byte) bool {
 // acks reports whether the request removes a message. A renewal or a nack does not.
 func (r consumerRequest) acks() bool {
 	switch r.action() {
-	case "ack", "ack-and-send", "discard", "DeleteMessage", "DeleteMessageBatch":
+	case "ack", "ack-and-send", "ack-and-send-batch", "discard", "DeleteMessage", "DeleteMessageBatch":
 		return true
-	case "settle-batch":
+	case "settle-batch", "recv-batch":
 		type item struct{ Op string }
 		var batch struct{ Items []item }
 		if json.Unmarshal(r.body, &batch) != nil {

@@ -55,7 +55,7 @@ func (c *Client) sendBatch(ctx context.Context, path string, messages []Message)
 			results[i].Err = o.err
 			continue
 		}
-		results[i].Sent = Sent{ID: o.id, Duplicate: messages[i].isDuplicate(o.status), Handle: o.handle, Attempts: o.attempts}
+		results[i].Sent = messages[i].sentIn(o)
 	}
 	return results, err
 }
@@ -131,19 +131,22 @@ func (c *Client) settleBatch(settles []Settle) batch {
 	}
 }
 
-func (c *Client) settleBatchCall(settles []Settle, items []int) call {
+func encodeSettles(settles []Settle, items []int) []byte {
 	sort, encode := byte(batchSettles), (*Settle).append
 	if slices.ContainsFunc(items, func(i int) bool { return settles[i].hasOptions() }) {
 		sort, encode = batchOptions, (*Settle).appendWithOptions
 	}
-	body := appendBatch(nil, sort, items, func(b []byte, i int) []byte { return encode(&settles[i], b) })
-	k := batchCall(c.inSpool("/settle-batch"), url.Values{}, body)
+	return appendBatch(nil, sort, items, func(b []byte, i int) []byte { return encode(&settles[i], b) })
+}
+
+func (c *Client) settleBatchCall(settles []Settle, items []int) call {
+	k := batchCall(c.inSpool("/settle-batch"), url.Values{}, encodeSettles(settles, items))
 	k.preferFor(settles...)
 	return c.repeatable(k)
 }
 
 func batchCall(path string, query url.Values, body []byte) call {
-	return call{effect: everyTime, method: http.MethodPost, path: path, query: query, header: http.Header{"Content-Type": {typeBatch}}, body: body}
+	return call{effect: everyTime, method: http.MethodPost, path: path, query: query, header: http.Header{"Content-Type": {typeBatch + ";copies=1"}}, body: body}
 }
 
 // batch describes items that are sent together. Its functions identify an item by its index.

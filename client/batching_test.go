@@ -72,6 +72,10 @@ func (q *fakeQueue) RoundTrip(r *http.Request) (*http.Response, error) {
 		w.Header().Set(headerID, "1-1")
 		w.Header().Set(headerLease, q.lease(1)[0])
 	case "recv-batch":
+		if r.ContentLength > 0 { // The acks in the body are not confirmed, and so take their own route.
+			w.WriteHeader(http.StatusNoContent)
+			break
+		}
 		count, _ := strconv.Atoi(r.URL.Query().Get("max"))
 		leases := q.lease(count)
 		_, _ = w.Write(appendBatch(nil, batchMetadata, indexes(count), func(b []byte, i int) []byte {

@@ -5,7 +5,9 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"strconv"
 	"time"
+	"uuid"
 )
 
 // The binary batch format, specified in httpapi/internal/batch/FORMAT.md.
@@ -25,6 +27,7 @@ const (
 	batchSendOptions = 8  // messages to send, with options
 	batchPriorities  = 9  // deliveries with metadata and priorities
 	batchImports     = 10 // messages to send, with provenances and options
+	batchAckAndSends = 11 // messages to send, with leases and options
 )
 
 // Flags for the optional fields of a message to send.
@@ -69,6 +72,7 @@ const (
 	outcomeHandle
 	outcomeLeaseExpiresAt
 	outcomeError
+	outcomeCopies
 )
 
 func appendText(b []byte, text string) []byte {
@@ -144,6 +148,11 @@ func (m *Message) appendWithOptions(b []byte) []byte {
 // appendWithProvenance encodes the message as an item of the type batchImports.
 func (m *Message) appendWithProvenance(b []byte) []byte {
 	return m.appendWithOptions(appendText(b, string(m.Provenance)))
+}
+
+// append encodes an item of the type batchAckAndSends.
+func (a *ackAndSend) append(b []byte) []byte {
+	return a.message.appendWithOptions(appendText(b, a.lease))
 }
 
 // hasOptions reports whether the settlement has a field that only [Settle.appendWithOptions] encodes.
@@ -224,16 +233,16 @@ func (s *scan) take(n uint64) []byte {
 }
 
 func (s *scan) id() string {
-	queue, message := s.number(), s.number()
-	return fmt.Sprintf("%d-%d", queue, message)
+	text := strconv.AppendUint(make([]byte, 0, 41), s.number(), 10)
+	return string(strconv.AppendUint(append(text, '-'), s.number(), 10))
 }
 
 func (s *scan) uuid() string {
-	digits := hex.EncodeToString(s.take(16))
+	id := s.take(16)
 	if s.bad {
 		return ""
 	}
-	return digits[:8] + "-" + digits[8:12] + "-" + digits[12:16] + "-" + digits[16:20] + "-" + digits[20:]
+	return uuid.UUID(id).String()
 }
 
 func (s *scan) instant() time.Time {
@@ -253,9 +262,10 @@ func readBatch[T any](body []byte, sort byte, item func(*scan) T) (items []T, ok
 		return nil, false
 	}
 	items = make([]T, 0, n)
+	one := new(scan)
 	for range n {
-		one := scan{text: s.bytes()}
-		items = append(items, item(&one))
+		*one = scan{text: s.bytes()}
+		items = append(items, item(one))
 		if s.bad || one.bad {
 			return nil, false
 		}
@@ -267,6 +277,7 @@ func readBatch[T any](body []byte, sort byte, item func(*scan) T) (items []T, ok
 type itemOutcome struct {
 	status         int
 	id, handle     string
+	copies         *int
 	leaseExpiresAt time.Time
 	leaseEnd       time.Time // by this process's clock
 	err            *Error    // nil on success
@@ -286,6 +297,9 @@ func readOutcome(s *scan) (o itemOutcome) {
 	}
 	if parts&outcomeLeaseExpiresAt != 0 {
 		o.leaseExpiresAt = s.instant()
+	}
+	if parts&outcomeCopies != 0 { // Only a success has it, so no error precedes it.
+		o.copies = new(int(s.number()))
 	}
 	failed := o.status < 200 || o.status > 299
 	if failed != (parts&outcomeError != 0) {

@@ -47,6 +47,7 @@ type call struct {
 	buffered time.Duration   // see [Client.watchUpload]
 	retrying context.Context // If retrying is set, its cancellation stops retries but not an attempt in flight.
 
+	oneAttempt   bool   // whether the caller handles any failure itself
 	patient      bool   // whether the request must not be abandoned early, although it is safe to repeat
 	receivesFrom string // the queue of a receive whose leases are renewed while its response arrives
 	ownRateWait  bool   // the caller handles rate limits itself, so [Client.do] does not retry after RateLimited
@@ -101,7 +102,7 @@ func (c *Client) doWithin(ctx context.Context, p *attemptSchedule, k call, attem
 		}
 		attempts.record(err, p)
 		k.send.noteFailure(err)
-		callerHandles := k.ownRateWait && err.Kind == RateLimited
+		callerHandles := k.oneAttempt || k.ownRateWait && err.Kind == RateLimited
 		if !c.again(err, k.effect, k.send) || callerHandles || !p.next(cmp.Or(k.retrying, ctx), err) {
 			return nil, c.giveUp(ctx, k, err, p.attempts, attempts)
 		}
@@ -374,7 +375,7 @@ func (c *Client) roundTrip(ctx context.Context, node string, k call) (*response,
 	if k.receivesFrom != "" {
 		defer c.keepDuringDownload(ctx, k, a)()
 	}
-	if a.body, err = io.ReadAll(progressReader{io.LimitReader(res.Body, maxResponseBytes), stall.restart}); err != nil {
+	if a.body, err = readBody(res, stall.restart); err != nil {
 		return nil, lost(orTimeout(ctx, err), true, change)
 	}
 	if a.status < 200 || a.status > 299 {
@@ -384,6 +385,14 @@ func (c *Client) roundTrip(ctx context.Context, node string, k call) (*response,
 		return nil, foreign(a, change)
 	}
 	return a, nil
+}
+
+// readBody reads a response into a buffer of its declared size, because growing one would copy large payloads several times.
+func readBody(res *http.Response, onProgress func()) ([]byte, error) {
+	declared := min(max(res.ContentLength, 0), maxResponseBytes)
+	body := bytes.NewBuffer(make([]byte, 0, declared+bytes.MinRead))
+	_, err := body.ReadFrom(progressReader{io.LimitReader(res.Body, maxResponseBytes), onProgress})
+	return body.Bytes(), err
 }
 
 // orTimeout returns a transport's error, unless the attempt timed out. Some transports report that as a

@@ -24,24 +24,29 @@ type panicError struct {
 
 func (e *panicError) Error() string { return fmt.Sprintf("panic: %v\n\n%s", e.value, e.stack) }
 
-// isolate calls the user's function f in its own goroutine, and turns a panic or runtime.Goexit into
-// an error that begins with name. If ctx ends first, isolate returns while f is still running. The
+// guard calls the user's function f, and then done. That gets nil if f has returned. For a panic or runtime.Goexit, it
+// gets an error that begins with name.
+func guard(name string, f func(), done func(error)) {
+	returned := false
+	defer func() {
+		switch value := recover(); {
+		case value != nil:
+			done(&panicError{value, debug.Stack()})
+		case !returned:
+			done(fmt.Errorf("%s %w", name, errExited))
+		default:
+			done(nil)
+		}
+	}()
+	f()
+	returned = true
+}
+
+// isolate calls [guard] in its own goroutine. If ctx ends first, isolate returns while f is still running. The
 // caller may therefore read what f writes only if the error is nil.
 func isolate(ctx context.Context, name string, f func()) error {
 	result := make(chan error, 1)
-	go func() {
-		returned := false
-		defer func() {
-			if value := recover(); value != nil {
-				result <- &panicError{value, debug.Stack()}
-			} else if !returned {
-				result <- fmt.Errorf("%s %w", name, errExited)
-			}
-			close(result)
-		}()
-		f()
-		returned = true
-	}()
+	go guard(name, f, func(err error) { result <- err })
 	select {
 	case err := <-result:
 		return err

@@ -79,7 +79,7 @@ type Client struct {
 	config Config
 	nodes  []string // base URLs, without /v1
 	http   *http.Client
-	sends  *sharer[Message]
+	shared *sharers
 	*clusterState
 
 	// firstTimeout limits a stall until every node has been tried once. The limit doubles with each
@@ -109,7 +109,7 @@ type clusterState struct {
 // The copy and c share what they learn about the cluster, such as which node responds.
 func (c *Client) WithRetries(retryFor, failoverAfter time.Duration, onRetry func(*Error)) *Client {
 	derived := *c
-	derived.sends = newSharer[Message]() // A shared request has the timeouts of one client.
+	derived.shared = new(sharers) // A shared request has the timeouts of one client.
 	derived.firstTimeout = failoverAfter
 	derived.config.RetryFor, derived.config.OnRetry, derived.config.Repeatable = retryFor, onRetry, true
 	return &derived
@@ -137,7 +137,7 @@ func New(config Config) (*Client, error) {
 		config.Transport = borrowTransport(transport)
 	}
 	config.Repeatable = config.Repeatable || config.RetryFor > 0
-	c := &Client{config: config, sends: newSharer[Message](), clusterState: new(clusterState), firstTimeout: config.StallTimeout, http: &http.Client{
+	c := &Client{config: config, shared: new(sharers), clusterState: new(clusterState), firstTimeout: config.StallTimeout, http: &http.Client{
 		Transport: config.Transport,
 		// Do not follow redirects. Resending the request could apply a change twice, and net/http drops the API
 		// key on a redirect to another domain.

@@ -1,17 +1,13 @@
 package client
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"log"
 	"log/slog"
 	"net/http"
-	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -117,8 +113,9 @@ type consumerRun struct {
 	renewer   *renewer
 	gate      *gate
 	pause     pause
+	spare     chan *keptLease // reaches a goroutine that has finished its job
 
-	settlements *sharer[Settle]
+	settlements sharer[Settle]
 
 	hasReceived atomic.Bool // whether a receive has succeeded, even without a message
 }
@@ -148,8 +145,9 @@ func (c *Consumer) Run(ctx context.Context) error {
 	r := &consumerRun{
 		Consumer: c, receiving: receiving, working: working, waiting: waiting,
 		slots: newSlots(max(c.Workers, 1), !c.NoPrefetch), renewer: newRenewer(), gate: &processGate,
-		settlements: newSharer[Settle](),
+		spare: make(chan *keptLease),
 	}
+	defer close(r.spare)
 	c.Client.runs.Store(r, true)
 	defer c.Client.runs.Delete(r)
 	renewing, stopRenewing := context.WithCancel(context.WithoutCancel(ctx))
@@ -159,12 +157,15 @@ func (c *Consumer) Run(ctx context.Context) error {
 	var once sync.Once
 	for {
 		wanted := r.slots.awaitDemand(receiving)
-		if wanted.count == 0 {
+		if wanted.count == 0 && len(wanted.acks) == 0 {
 			r.tasks.Wait()
 			return rejection
 		}
+		if wanted.count == 0 {
+			r.tasks.Go(func() { r.ackAll(wanted.acks) })
+			continue
+		}
 		r.tasks.Go(func() {
-			r.pause.await(receiving)
 			deliveries, err := r.next(polling, wanted)
 			limited := errors.Is(err, RateLimited)
 			if err != nil && !limited {
@@ -179,184 +180,6 @@ func (c *Consumer) Run(ctx context.Context) error {
 			r.start(wanted, r.keepAll(deliveries), limited)
 		})
 	}
-}
-
-// start ends a receive, and gives its first messages to the handlers that it has reserved.
-func (r *consumerRun) start(wanted demand, leases []*keptLease, limited bool) {
-	r.slots.endReceive(wanted, len(leases), limited)
-	reserved := min(len(leases), wanted.count)
-	for _, l := range leases[:reserved] {
-		r.tasks.Go(func() { r.run(l) })
-	}
-	if len(leases) > reserved {
-		r.startPrefetched(leases[reserved:])
-	}
-}
-
-// startPrefetched gives each message to a handler, in order, and releases those for which none becomes idle in time.
-func (r *consumerRun) startPrefetched(leases []*keptLease) {
-	patience, cancel := context.WithTimeout(r.receiving, startWithin)
-	defer cancel()
-	for len(leases) > 0 && r.slots.awaitHandler(patience) {
-		l := leases[0]
-		leases = leases[1:]
-		r.tasks.Go(func() { r.run(l) })
-	}
-	r.slots.endWaiting(len(leases) == 0)
-	for _, l := range leases {
-		r.tasks.Go(func() {
-			l.settle(Settle{Op: OpRelease, KeepPlace: true})
-			r.slots.settled()
-		})
-	}
-}
-
-// run processes a message that has a handler. The handler does not wait for the ack.
-func (r *consumerRun) run(l *keptLease) {
-	defer r.slots.settled()
-	l.awaitConfirmation()
-	endTurn, entered := r.enter(l)
-	defer endTurn() // The ack of an attempt that counts must be stored before another job can kill the process.
-	if !entered {
-		r.giveBack(l)
-		return
-	}
-	if !r.mayStart(l) {
-		r.gate.leave()
-		r.giveBack(l)
-		return
-	}
-	began := time.Now()
-	l.started.Store(&began)
-	needsAck := r.process(l)
-	r.gate.leave()
-	r.slots.finish(time.Since(began))
-	if needsAck {
-		l.settle(Settle{Op: OpAck})
-	}
-}
-
-func (r *consumerRun) mayStart(l *keptLease) bool {
-	return !l.lost() && r.receiving.Err() == nil && !r.pause.isOn()
-}
-
-// giveBack frees the handler of a message that has not started, and returns the message to its place.
-func (r *consumerRun) giveBack(l *keptLease) {
-	r.slots.skip()
-	if l.lost() {
-		l.close()
-		r.report(l.delivery, l.lossBeforeStart())
-		return
-	}
-	l.settle(Settle{Op: OpRelease, KeepPlace: true})
-}
-
-// next polls for messages. All attempts carry the same random receive key, for which the
-// server returns the same leases again. A retry therefore gets the messages of a lost response.
-//
-// next returns when it gets messages, when it is certain that no attempt leased a message, when an error
-// is permanent, or when the shutdown begins. If the queue is rate limited, next first waits for the limit,
-// but at most for maxRatePause. It then returns [RateLimited], unless an earlier attempt may have leased
-// messages.
-func (r *consumerRun) next(polling context.Context, wanted demand) ([]*Delivery, error) {
-	c, key := r.fastFailoverClient(failoverAfter), rand.Text()
-	unresolved := false // whether an attempt without a response may have leased messages
-	reported, rejections := false, 0
-	c.config.RetryFor = reportAfter
-	if !c.reachedCluster.Load() { // The address may be wrong.
-		c.config.RetryFor = errorPause
-	}
-	for r.receiving.Err() == nil {
-		deliveries, retried, err := r.poll(polling, c, key, wanted)
-		unresolved = unresolved || retried || errors.Is(err, Unknown)
-		if rejections++; !mayBeFromGateway(err) {
-			rejections = 0
-		}
-		awaitsGateway := r.hasReceived.Load() && rejections > 0 && rejections <= gatewayErrors
-		switch {
-		case len(deliveries) > 0, errors.Is(err, ReceiveKeySpent), err == nil && !unresolved:
-			return deliveries, nil
-		case err == nil, r.receiving.Err() != nil:
-		case rejections == 1: // A mistake in the configuration ends a new consumer after the second one.
-			sleep(r.receiving, errorPause)
-		case !temporary(err) && !awaitsGateway:
-			return nil, err
-		case errors.Is(err, RateLimited):
-			e, _ := errors.AsType[*Error](err)
-			sleep(r.receiving, min(cmp.Or(e.RetryAfter, errorPause), maxRatePause))
-			if !unresolved {
-				return nil, err
-			}
-		default:
-			r.reportOutage(err, !reported)
-			c, reported = r.fastFailoverClient(failoverAfter), true
-			sleep(r.receiving, errorPause)
-		}
-	}
-	if unresolved {
-		cleanup, cancel := withGrace(r.receiving, settleGrace)
-		defer cancel()
-		if err := r.fastFailoverClient(failoverAfter).AbandonReceive(cleanup, r.Queue, key); err != nil {
-			r.report(nil, fmt.Errorf("messages may stay leased until their leases expire, because the last receive could not be undone: %w", err))
-		}
-	}
-	return nil, nil
-}
-
-var errExpiredOnArrival = fmt.Errorf("the message was not processed, because it took longer to arrive than its lease lasts; unless the process was frozen, use a longer lease: %w", ErrLeaseLost)
-
-// poll makes one receive request. The retried result reports whether the request took more than one
-// attempt.
-func (r *consumerRun) poll(ctx context.Context, c *Client, key string, wanted demand) (deliveries []*Delivery, retried bool, err error) {
-	o := ReceiveOptions{Wait: pollWait, LeaseFor: min(r.LeaseFor, longestLease), Ahead: wanted.ahead}
-	k := c.receiveCall(r.Queue, "/recv", o)
-	if wanted.count+wanted.ahead > 1 {
-		k = c.receiveBatchCall(r.Queue, wanted.count, o)
-	}
-	k = k.keyed(key)
-	k.prefer(preferGuard)
-	brief := wanted.fast && r.LeaseFor == 0
-	if brief {
-		k.prefer(preferBrief)
-	}
-	k.retrying, k.ownRateWait = r.receiving, true
-	requested := time.Now()
-	deliveries, a, err := c.receive(ctx, k)
-	if err != nil {
-		return nil, false, err
-	}
-	r.hasReceived.Store(true)
-	r.slots.batch.fit(len(deliveries), time.Since(a.began), downloadTarget)
-	aloneMs, _ := strconv.Atoi(a.header.Get(headerAlone))
-	for _, d := range deliveries {
-		d.end = a.localEnd(d.LeaseExpiresAt)
-		if renewed, ok := a.renewed[d.Lease]; ok {
-			d.end = renewed.end
-		}
-		if d.AttributesOmitted {
-			if err := c.fetchAttributes(ctx, r.Queue, key, d); err != nil {
-				return nil, false, err
-			}
-		}
-		d.brief = brief
-		d.aloneFor = time.Duration(aloneMs) * time.Millisecond
-		d.queueBackoff = a.header.Get(headerBackoff) == "true"
-		if len(deliveries) > 1 { // Copy the payload, so that a handler that keeps it does not keep the whole response in memory.
-			d.Payload = bytes.Clone(d.Payload)
-		}
-	}
-	deliveries = slices.DeleteFunc(deliveries, func(d *Delivery) bool {
-		expired := !d.end.IsZero() && time.Now().After(d.end)
-		if expired {
-			r.reportLater(d, errExpiredOnArrival)
-		}
-		return expired
-	})
-	age := ageOf(requested)
-	for _, d := range deliveries {
-		d.age = age
-	}
-	return deliveries, a.attempts > 1, nil
 }
 
 // fastFailoverClient returns a client that tries the next node after firstTimeout. It is for requests that
@@ -386,61 +209,6 @@ func temporary(err error) bool {
 func mayBeFromGateway(err error) bool {
 	e, ok := errors.AsType[*Error](err)
 	return ok && !temporary(err) && e.Kind == "" && e.Status > http.StatusBadRequest
-}
-
-// process runs the handler for one delivery. It settles the message, unless that needs an ack.
-func (r *consumerRun) process(l *keptLease) (needsAck bool) {
-	d := l.delivery
-	err := r.handle(l.ctx, d)
-	if errors.Is(err, ErrSettled) {
-		l.close()
-		return false
-	}
-	if l.settledByHandler() {
-		l.close()
-		if err != nil {
-			r.report(d, err)
-		}
-		return false
-	}
-	if err == nil || isDuplicate(d, err) { // Try the ack even if the lease seems lost, because only the cluster knows for certain.
-		return true
-	}
-	if l.lost() {
-		l.close()
-		r.report(d, ErrLeaseLost)
-		if _, panicked := errors.AsType[*panicError](err); panicked {
-			r.report(d, err)
-		}
-		return false
-	}
-	_, permanent := errors.AsType[permanentError](err)
-	if later, ok := errors.AsType[*notNowError](err); ok && !permanent {
-		r.notNow(l, later.delay, failureReason(err))
-		return false
-	}
-	defer r.report(d, err) // Report the error last, so that a slow callback does not delay the fail, release or nack.
-	switch {
-	case permanent:
-		l.settle(Settle{Op: OpFail, Reason: failureReason(err)})
-	case r.working.Err() != nil:
-		l.settle(Settle{Op: OpRelease, KeepPlace: true})
-	case l.foundNoRoom.Load():
-		r.awaitRoom(l, failureReason(err))
-	default:
-		r.retry(l, d, err)
-	}
-	return false
-}
-
-// retry nacks a message so that it is delivered again after a backoff.
-func (r *consumerRun) retry(l *keptLease, d *Delivery, err error) {
-	nack := Settle{Op: OpNack, Reason: failureReason(err)}
-	delay, own := r.backoff(d, err)
-	if own || !d.queueBackoff {
-		nack.Backoff = &delay
-	}
-	l.settle(nack)
 }
 
 func (c *Consumer) report(d *Delivery, err error) {

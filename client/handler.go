@@ -47,38 +47,46 @@ func failureReason(err error) string {
 	return fmt.Sprint(err) // Unlike err.Error, fmt.Sprint does not panic if err holds a nil pointer.
 }
 
-// handle runs the handler in its own goroutine, so that the consumer can abandon it after its timeout, or
-// when the time allowed for a shutdown runs out. Losing the lease only cancels the handler's context: the
-// worker still waits for the handler to return.
-func (r *consumerRun) handle(leased context.Context, d *Delivery) error {
-	ctx, cancel := context.WithCancel(leased)
-	defer cancel()
+// handle runs the handler, and calls conclude once with its error. If the consumer abandons the handler after its
+// timeout, or when the time allowed for a shutdown runs out, another goroutine makes that call. Losing the lease only
+// cancels the handler's context: the worker still waits for the handler to return.
+func (r *consumerRun) handle(l *keptLease, conclude func(error)) {
+	ctx, cancel := context.WithCancel(l.ctx)
 	waiting := r.waiting
 	if r.Timeout > 0 {
 		timeout := time.Now().Add(r.Timeout)
-		ctx, cancel = context.WithDeadlineCause(ctx, timeout, ErrHandlerTimeout)
-		defer cancel()
-		waiting, cancel = context.WithDeadline(waiting, timeout.Add(r.abandonAfter()))
-		defer cancel()
+		var stopTimeout, stopWaiting context.CancelFunc
+		ctx, stopTimeout = context.WithDeadlineCause(ctx, timeout, ErrHandlerTimeout)
+		defer stopTimeout()
+		waiting, stopWaiting = context.WithDeadline(waiting, timeout.Add(r.abandonAfter()))
+		defer stopWaiting()
 	}
+	end := func(err error) {
+		if err != nil && errors.Is(context.Cause(ctx), ErrHandlerTimeout) && !errors.Is(err, ErrHandlerTimeout) {
+			err = fmt.Errorf("%w after %v: %w", ErrHandlerTimeout, r.Timeout, err)
+		}
+		cancel()
+		conclude(err)
+	}
+	keep := context.AfterFunc(waiting, func() { end(fmt.Errorf("the handler %w", errAbandoned)) })
 
-	own := *d // The handler gets a copy, because an abandoned handler keeps running and may still modify its delivery.
+	own := *l.delivery // The handler gets a copy, because an abandoned handler keeps running and may still modify its delivery.
 	var returned error
-	err := isolate(waiting, "the handler", func() {
+	guard("the handler", func() {
 		returned = r.handleThrough(ctx, waiting, r.Client.config.Middleware, &own)
 		// The methods of the returned error are the user's code too, and may panic. Call them once here, where
-		// isolate recovers the panic.
+		// guard recovers the panic.
 		if returned != nil {
 			_, _ = errors.Is(returned, errExited), failureReason(returned)
 		}
+	}, func(failure error) {
+		if failure != nil {
+			returned = failure
+		}
+		if keep() {
+			end(returned)
+		}
 	})
-	if err == nil {
-		err = returned
-	}
-	if err != nil && errors.Is(context.Cause(ctx), ErrHandlerTimeout) && !errors.Is(err, ErrHandlerTimeout) {
-		return fmt.Errorf("%w after %v: %w", ErrHandlerTimeout, r.Timeout, err)
-	}
-	return err
 }
 
 func (c *Consumer) abandonAfter() time.Duration { return cmp.Or(c.AbandonAfter, defaultAbandonAfter) }

@@ -168,11 +168,12 @@ func TestShutdownDuringLostReceive(t *testing.T) {
 		c.Spool = s.name
 		c.Transport = transportFunc(func(r *http.Request) (*http.Response, error) {
 			res, err := http.DefaultTransport.RoundTrip(r)
-			if err != nil || r.URL.Query().Get("waitSeconds") != "2" || polls.Add(1) == 1 { // The first receive is not a batch.
+			isPoll := strings.Contains(r.URL.Path, "/recv") && !r.URL.Query().Has("leasesOnly")
+			if err != nil || !isPoll || polls.Add(1) == 1 { // The first receive is not a batch.
 				return res, err
 			}
 			res.Body.Close()
-			<-r.Context().Done() // The response to a long poll never arrives.
+			<-r.Context().Done() // The response never arrives.
 			return nil, r.Context().Err()
 		})
 	})

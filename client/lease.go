@@ -215,15 +215,8 @@ func (l *keptLease) settle(s Settle) {
 	}
 }
 
-// trySettle is like [Client.Settle], but shares a request with the consumer's other settlements.
 func (l *keptLease) trySettle(ctx context.Context, s Settle) error {
-	p := l.client.newAttemptSchedule()
-	shared := l.run.settlements.share(ctx, l.client, operation[Settle]{item: s, batch: l.client.settleBatch})
-	if shared.succeeded() {
-		return nil
-	}
-	_, err := l.client.complete(ctx, p, l.client.settleCall(s), shared)
-	return err
+	return l.client.settleShared(ctx, &l.run.settlements, s)
 }
 
 // mayYetSucceed reports whether a settlement that has failed so many times deserves another try.

@@ -100,15 +100,16 @@ type renewer struct {
 	due   wakeup
 	round sync.Mutex // held during each request, so that none undoes the terms of a later one
 
-	mu     sync.Mutex
-	leases map[*keptLease]*renewalTimes
+	mu      sync.Mutex
+	leases  map[*keptLease]renewalTimes
+	timer   *time.Timer // calls [renewer.check]; one for each lease would cost more than a quick job
+	checkAt time.Time   // zero while the timer is stopped
 }
 
 type renewalTimes struct {
 	earliest time.Time
+	due      time.Time
 	end      time.Time // zero if the lease never expires
-	due      *time.Timer
-	expiry   *time.Timer // nil if the lease never expires
 }
 
 // pauseWithin returns a part of the time until a lease ends, but at most [renewEvery].
@@ -120,7 +121,10 @@ func pauseWithin(end time.Time, parts time.Duration) time.Duration {
 }
 
 func newRenewer() *renewer {
-	return &renewer{due: make(wakeup, 1), leases: map[*keptLease]*renewalTimes{}}
+	n := &renewer{due: make(wakeup, 1), leases: map[*keptLease]renewalTimes{}}
+	n.timer = time.AfterFunc(renewEvery, n.check)
+	n.timer.Stop()
+	return n
 }
 
 func (n *renewer) add(l *keptLease) {
@@ -140,30 +144,46 @@ func (n *renewer) add(l *keptLease) {
 func (n *renewer) remove(l *keptLease) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.unschedule(l)
-}
-
-// unschedule stops the timers of a lease. The caller must hold n.mu.
-func (n *renewer) unschedule(l *keptLease) {
-	old := n.leases[l]
-	if old == nil {
-		return
-	}
-	old.due.Stop()
-	if old.expiry != nil {
-		old.expiry.Stop()
-	}
 	delete(n.leases, l)
 }
 
 // schedule makes a lease due after a pause. The caller must hold n.mu.
 func (n *renewer) schedule(l *keptLease, end time.Time, pause time.Duration) {
-	n.unschedule(l)
-	times := &renewalTimes{earliest: time.Now().Add(pause / 2), end: end, due: time.AfterFunc(pause, n.due.signal)}
-	if !end.IsZero() {
-		times.expiry = time.AfterFunc(time.Until(end), func() { l.cancel(ErrLeaseLost) })
-	}
+	now := time.Now()
+	times := renewalTimes{earliest: now.Add(pause / 2), due: now.Add(pause), end: end}
 	n.leases[l] = times
+	n.checkBy(times.due)
+	n.checkBy(times.end)
+}
+
+// checkBy sees to it that [renewer.check] runs by a time, unless that is zero. The caller must hold n.mu.
+func (n *renewer) checkBy(at time.Time) {
+	isSooner := n.checkAt.IsZero() || at.Before(n.checkAt)
+	if !at.IsZero() && isSooner {
+		n.checkAt = at
+		n.timer.Reset(time.Until(at))
+	}
+}
+
+// check starts the renewals that are due, and cancels the handlers whose leases have ended, even while a renewal hangs.
+func (n *renewer) check() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.checkAt = time.Time{}
+	now := time.Now()
+	for l, times := range n.leases {
+		hasEnded := !times.end.IsZero() && !now.Before(times.end)
+		switch {
+		case hasEnded:
+			l.cancel(ErrLeaseLost)
+		case now.Before(times.due):
+			n.checkBy(times.due)
+			n.checkBy(times.end)
+		default:
+			n.due.signal()
+			n.checkBy(times.end)
+		}
+	}
 }
 
 // run renews leases until ctx ends.
@@ -228,8 +248,8 @@ func (n *renewer) renew(ctx context.Context, leases []*keptLease) {
 func (n *renewer) record(l *keptLease, r renewal, requested time.Time) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	switch times := n.leases[l]; {
-	case times == nil: // The message was settled meanwhile.
+	switch times, kept := n.leases[l]; {
+	case !kept: // The message was settled meanwhile.
 	case r.err == nil:
 		n.schedule(l, r.end, pauseWithin(r.end, 3))
 		l.warnIfLong(r.end)
@@ -240,7 +260,7 @@ func (n *renewer) record(l *keptLease, r renewal, requested time.Time) {
 			}
 		}
 	case leaseGone(r.err):
-		n.unschedule(l)
+		delete(n.leases, l)
 		l.lose()
 	default:
 		n.schedule(l, times.end, max(pauseWithin(times.end, 4), firstPause))

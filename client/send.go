@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
 	"maps"
 	"net/http"
 	"net/url"
@@ -53,7 +52,7 @@ const (
 
 	typePayload = "application/octet-stream"
 
-	maxSharedMessage = 16 << 10 // the size of the largest message that shares a request
+	maxSharedMessage = 64 << 10 // the size of the largest message that shares a request
 
 	maxKeyText = 256 // the longest deduplication key that the API accepts as text
 
@@ -157,9 +156,7 @@ type Sent struct {
 	Handle    string // a token that identifies the message without leasing it; set if requested, unless the key was a duplicate
 	Attempts  int
 
-	// Copies is the number of queues that a publish reached, which may be 0. It is nil if the server did not
-	// report the number, which is the case if it was stored earlier, and for a message in a batch. It is also nil for a
-	// single message whose attributes exceed 2 KiB, because the client sends such a message as a batch.
+	// Copies is the number of queues that a publish reached, which may be 0. It is nil if the message was stored earlier.
 	Copies *int
 }
 
@@ -169,22 +166,15 @@ type Sent struct {
 // Concurrent sends to a queue share requests. Each keeps its own result, and a lone send waits for nobody.
 func (c *Client) Send(ctx context.Context, queue string, m Message) (Sent, error) {
 	return c.wrapSend(ctx, operationSend, queue, m, func(ctx context.Context, m Message) (Sent, error) {
-		path := c.queuePath(queue) + "/send"
-		if ctx.Err() == nil && c.mayShare(&m) {
-			return c.sendShared(ctx, path, m)
-		}
-		return c.send(ctx, path, m)
+		return c.send(ctx, c.queuePath(queue)+"/send", m)
 	})
 }
 
-// mayShare reports whether a message is small, and means the same in a batch. A transport of the user's may
-// read the caller's context, for example to add its trace.
-func (c *Client) mayShare(m *Message) bool {
-	_, ownTransport := c.config.Transport.(*nodeTransport)
+// fitsSharedRequest reports whether a message is small, and means the same in a batch.
+func (m *Message) fitsSharedRequest() bool {
 	isPlain := !m.Handle && len(m.Provenance) == 0 && m.size() <= maxSharedMessage
 	isValid := m.hasValidHash() && checkAttributes(m.Attributes) == nil
-	meansTheSame := ownTransport && !m.isSampled() && m.fitsHeaders()
-	return isPlain && isValid && meansTheSame
+	return isPlain && isValid && !m.isSampled() && m.fitsHeaders()
 }
 
 // isSampled reports whether the nodes add spans to the message's trace, which needs a request of its own.
@@ -197,21 +187,25 @@ func (m *Message) fitsHeaders() bool {
 	return len(m.Attributes) == 0 || len(encodeAttributes(m.Attributes)) <= maxAttributesHeader
 }
 
+// clone returns a copy that stays unchanged while a shared request carries it.
+func (m Message) clone() Message {
+	m.Payload = bytes.Clone(m.Payload)
+	m.Attributes = maps.Clone(m.Attributes)
+	return m
+}
+
 func (c *Client) sendShared(ctx context.Context, path string, m Message) (Sent, error) {
-	own := m
-	own.Payload = bytes.Clone(m.Payload)
-	own.Attributes = maps.Clone(m.Attributes)
 	p := c.newAttemptSchedule()
 	lane := path
 	if m.effect() == once {
 		lane += " with keys" // Only such a request may leave a silent node early.
 	}
-	shared := c.sends.share(ctx, c, operation[Message]{
-		lane: lane, item: own, size: m.size(),
+	shared := c.shared.sends.share(ctx, c, operation[Message]{
+		lane: lane, item: m.clone(), size: m.size(),
 		batch: func(messages []Message) batch { return messageBatch(path+"-batch", messages) },
 	})
 	if shared.succeeded() {
-		return Sent{ID: shared.outcome.id, Duplicate: m.isDuplicate(shared.outcome.status), Attempts: shared.outcome.attempts}, nil
+		return m.sentIn(shared.outcome), nil
 	}
 	k := m.call(path)
 	k.send = c.beginSend(k.effect == once)
@@ -221,6 +215,9 @@ func (c *Client) sendShared(ctx context.Context, path string, m Message) (Sent, 
 
 // send posts a message to the send path of a queue or the publish path of a topic.
 func (c *Client) send(ctx context.Context, path string, m Message) (Sent, error) {
+	if c.mayShare(ctx) && m.fitsSharedRequest() {
+		return c.sendShared(ctx, path, m)
+	}
 	if m.fitsHeaders() && len(m.Provenance) == 0 {
 		k := m.call(path)
 		k.send = c.beginSend(k.effect == once)
@@ -232,32 +229,6 @@ func (c *Client) send(ctx context.Context, path string, m Message) (Sent, error)
 		return Sent{}, err
 	}
 	return results[0].Sent, results[0].Err
-}
-
-// AckAndSend atomically acks a delivery and stores a message in a queue of the same
-// spool. It uses up the lease, so it is safe to retry even without a deduplication key.
-// Its errors mean the same as those of [Client.Ack]. If the message's key is already known, the error is
-// [DedupClaimed] and nothing is acked. A [Consumer] acks the delivery if its handler returns that error.
-func (c *Client) AckAndSend(ctx context.Context, lease, queue string, m Message) (Sent, error) {
-	return c.wrapSend(ctx, operationSend, queue, m, func(ctx context.Context, m Message) (Sent, error) {
-		return c.ackAndSend(ctx, lease, headerQueue, queue, m)
-	})
-}
-
-// ackAndSend implements AckAndSend and AckAndPublish. It sends the destination's name in the given header,
-// which is headerQueue or headerTopic.
-func (c *Client) ackAndSend(ctx context.Context, lease, header, destination string, m Message) (Sent, error) {
-	if len(m.Provenance) > 0 {
-		return Sent{}, invalid(errors.New("a message with a provenance cannot be sent together with an ack"))
-	}
-	k := m.call(c.inSpool("/ack-and-send"))
-	k.effect = once
-	k.header.Set(headerLease, lease)
-	k.header.Set(header, destination)
-	end := c.beginSettlement(ctx, lease, OpAck)
-	sent, err := c.post(ctx, c.repeatable(k), m)
-	end(err == nil)
-	return sent, err
 }
 
 func (m *Message) call(path string) call {
@@ -315,6 +286,11 @@ func (m *Message) sent(a *response, err error) (Sent, error) {
 		sent.Copies = &copies
 	}
 	return sent, nil
+}
+
+// sentIn returns the result of a message that a batch has stored.
+func (m *Message) sentIn(o itemOutcome) Sent {
+	return Sent{ID: o.id, Duplicate: m.isDuplicate(o.status), Handle: o.handle, Copies: o.copies, Attempts: o.attempts}
 }
 
 func setDelay(h http.Header, delay time.Duration) {

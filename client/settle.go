@@ -157,8 +157,28 @@ func (c *Client) Settle(ctx context.Context, s Settle) error {
 		return invalid(err)
 	}
 	end := c.beginSettlement(ctx, s.Lease, s.Op)
-	_, err := c.do(ctx, c.settleCall(s))
+	var err error
+	if s.Op != OpRenew && c.mayShare(ctx) {
+		err = c.settleShared(ctx, &c.shared.settlements, s)
+	} else {
+		_, err = c.do(ctx, c.settleCall(s))
+	}
 	end(err == nil)
+	return err
+}
+
+// settleShared makes a settlement in a request that it may share with others.
+func (c *Client) settleShared(ctx context.Context, with *sharer[Settle], s Settle) error {
+	p := c.newAttemptSchedule()
+	lane := ""
+	if s.KeepPlace { // It applies to a whole request.
+		lane = preferPlace
+	}
+	shared := with.share(ctx, c, operation[Settle]{lane: lane, item: s, batch: c.settleBatch})
+	if shared.succeeded() {
+		return nil
+	}
+	_, err := c.complete(ctx, p, c.settleCall(s), shared)
 	return err
 }
 

@@ -22,11 +22,21 @@ type sharer[T any] struct {
 	lanes map[string]*lane[T] // only those with a request
 }
 
-func newSharer[T any]() *sharer[T] {
-	return &sharer[T]{lanes: map[string]*lane[T]{}}
+// sharers has a client's sharer for each kind of write.
+type sharers struct {
+	sends       sharer[Message] // and publishes
+	ackAndSends sharer[ackAndSend]
+	settlements sharer[Settle]
 }
 
-// operation is a send or a settlement that may share a request.
+// mayShare reports whether a call may share a request. A transport of the user's may read the caller's context, for
+// example to add its trace.
+func (c *Client) mayShare(ctx context.Context) bool {
+	_, ownTransport := c.config.Transport.(*nodeTransport)
+	return ownTransport && ctx.Err() == nil
+}
+
+// operation is a write that may share a request.
 type operation[T any] struct {
 	lane  string // only operations of the same lane share a request
 	item  T      // stays unchanged, even after its caller has given up
@@ -67,6 +77,9 @@ func (s *sharer[T]) share(ctx context.Context, c *Client, o operation[T]) share 
 // beginLane gives the first turn of an idle lane to an operation, which then waits for nobody.
 func (s *sharer[T]) beginLane(name string) share {
 	l := &lane[T]{name: name, requests: 1, turns: make(chan struct{}, laneTurns)}
+	if s.lanes == nil {
+		s.lanes = map[string]*lane[T]{}
+	}
 	s.lanes[name] = l
 	l.turns <- struct{}{}
 	return share{alone: true, endTurn: func() { s.endRequest(l, true) }}

@@ -20,7 +20,7 @@ type heldLane struct {
 }
 
 func newHeldLane(t *testing.T) *heldLane {
-	l := &heldLane{sharer: newSharer[Settle](), fakeQueue: &fakeQueue{t: t, requests: make(chan settleRequest, 10)}}
+	l := &heldLane{sharer: new(sharer[Settle]), fakeQueue: &fakeQueue{t: t, requests: make(chan settleRequest, 10)}}
 	l.c, _ = New(Config{Nodes: []string{"http://a.invalid"}, Transport: l.fakeQueue})
 	for range laneTurns {
 		l.turns = append(l.turns, <-l.ack(t.Context(), "first"))

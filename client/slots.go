@@ -45,13 +45,21 @@ type slots struct {
 	asksAhead  bool          // whether a receive in flight may bring messages ahead
 	hasWaiting bool
 	surplus    int // how many messages last came ahead; as many may await their acks during the next receive
+
+	acks      []*keptLease // the finished messages whose acks have not left
+	acksSince time.Time    // when the first of them finished
+	acksDue   *time.Timer  // ends their wait
+	acking    int          // the requests in flight that carry acks
+	closed    bool         // whether no further demand takes acks
 }
 
 func newSlots(handlers int, prefetch bool) *slots {
-	return &slots{
+	s := &slots{
 		handlers: handlers, prefetch: prefetch, idle: handlers, window: 1,
 		batch: newBatchLimit(1, 1, maxBatchItems), mayReceive: make(wakeup, 1), mayStart: make(wakeup, 1),
 	}
+	s.acksDue = time.AfterFunc(maxSharingWait, s.mayReceive.signal)
+	return s
 }
 
 // wakeup tells one goroutine to look again.
@@ -76,21 +84,40 @@ type demand struct {
 	count int  // the messages that start at once
 	ahead int  // the messages that may follow them
 	fast  bool // whether the handlers have been fast so far
+
+	busy bool         // whether the latest response had messages ahead
+	acks []*keptLease // they go first, in the same request and log entry
 }
 
-// awaitDemand waits until a receive may begin. It returns the zero demand once ctx has ended.
+// isPrompt reports whether the receive is first tried without a wait.
+func (d demand) isPrompt() bool { return d.busy || len(d.acks) > 0 }
+
+// awaitDemand waits until a receive may begin. A demand with only acks is for no receive, and the zero demand follows the end of ctx.
 func (s *slots) awaitDemand(ctx context.Context) demand {
 	for ctx.Err() == nil {
-		if d := s.beginReceive(); d.count > 0 {
+		if d := s.beginReceive(); d.count > 0 || len(d.acks) > 0 {
 			return d
 		}
 		s.mayReceive.await(ctx)
 		runtime.Gosched() // One request can ack several messages, so let all of them make room.
 	}
-	return demand{}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.closed = true
+	return demand{acks: s.takeAcks()}
 }
 
-// beginReceive reserves handlers for a receive. It returns the zero demand if none may begin.
+// takeAcks hands over the waiting acks. If there are any, [slots.endAcks] must follow. The caller holds the lock.
+func (s *slots) takeAcks() []*keptLease {
+	acks := s.acks
+	s.acks = nil
+	if len(acks) > 0 {
+		s.acking++
+	}
+	return acks
+}
+
+// beginReceive reserves handlers for a receive. Its count is 0 if none may begin.
 func (s *slots) beginReceive() demand {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -98,9 +125,14 @@ func (s *slots) beginReceive() demand {
 		s.surplus = 0
 	}
 	limit := s.batch.get()
-	d := demand{count: min(s.idle, s.handlers+s.surplus-s.held, limit), fast: s.usual > 0 && s.usual < fastWithin}
-	if d.count <= 0 || s.hasWaiting || s.receives >= s.window {
-		return demand{}
+	d := demand{fast: s.usual > 0 && s.usual < fastWithin, busy: s.surplus > 0}
+	if !s.gathersAcks() || time.Since(s.acksSince) >= maxSharingWait {
+		d.acks = s.takeAcks()
+	}
+	d.count = min(s.idle, s.handlers+s.surplus-s.held+len(d.acks), limit)
+	hasTurn := len(d.acks) > 0 || s.receives < s.window
+	if d.count <= 0 || s.hasWaiting || !hasTurn {
+		return demand{acks: d.acks}
 	}
 	if !s.asksAhead {
 		d.ahead = min(s.ahead, limit-d.count)
@@ -110,6 +142,14 @@ func (s *slots) beginReceive() demand {
 	s.held += d.count
 	s.receives++
 	return d
+}
+
+// endAcks records that a request no longer carries acks.
+func (s *slots) endAcks() {
+	defer s.mayReceive.signal()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.acking--
 }
 
 // endReceive records how many messages a receive has brought. If some came ahead, the caller must call
@@ -188,18 +228,38 @@ func (s *slots) signalRoom() {
 
 // finish frees the handler that a message has kept for so long. Each message raises the prefetch by at most one, so
 // that a few quick ones among slow ones fetch little.
-func (s *slots) finish(took time.Duration) {
+//
+// It reports whether a later demand will have the ack, which may be nil.
+func (s *slots) finish(took time.Duration, ack *keptLease) (taken bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.idle++
+	taken = ack != nil && !s.closed && len(s.acks) < maxBatchItems
+	if taken {
+		s.addAck(ack)
+	}
 	s.signalRoom()
 	s.usual = cmp.Or(s.usual, took)
 	s.usual += (took - s.usual) / 16
-	if !s.prefetch {
+	if s.prefetch {
+		eachFinishes := int(prefetchFor / max(s.usual, time.Microsecond))
+		s.ahead = min(s.ahead+1, s.handlers*eachFinishes, maxBatchItems)
+	}
+	return taken
+}
+
+// gathersAcks reports whether acks wait, for at most [maxSharingWait]. They do so while the handlers have more to do,
+// because a commit costs as much as dozens of quick jobs. The caller holds the lock.
+func (s *slots) gathersAcks() bool { return s.hasWaiting || s.acking >= laneTurns }
+
+// addAck queues an ack. The caller holds the lock.
+func (s *slots) addAck(l *keptLease) {
+	s.acks = append(s.acks, l)
+	if len(s.acks) > 1 {
 		return
 	}
-	eachFinishes := int(prefetchFor / max(s.usual, time.Microsecond))
-	s.ahead = min(s.ahead+1, s.handlers*eachFinishes, maxBatchItems)
+	s.acksSince = time.Now()
+	s.acksDue.Reset(maxSharingWait)
 }
 
 // skip frees the handler of a message that was not started.
@@ -210,10 +270,10 @@ func (s *slots) skip() {
 	s.signalRoom()
 }
 
-// settled records that the consumer has ended a message's lease.
-func (s *slots) settled() {
+// settled records that the consumer has ended so many leases.
+func (s *slots) settled(leases int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.held--
+	s.held -= leases
 	s.signalRoom()
 }

@@ -43,11 +43,11 @@ func TestAConsumerHoldsOnlyWhatItsHandlersFinishSoon(t *testing.T) {
 				running += min(messages, d.count)
 				waiting += max(messages-d.count, 0)
 			case step == 2 && running > 0:
-				s.finish(jobTime)
+				s.finish(jobTime, nil)
 				running--
 				acking++
 			case step == 3 && acking > 0:
-				s.settled()
+				s.settled(1)
 				acking--
 			}
 			for waiting > 0 && s.takeHandler() {

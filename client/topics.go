@@ -121,7 +121,7 @@ func (c *Client) PublishBatch(ctx context.Context, topic string, messages []Mess
 // all copies are one atomic step.
 func (c *Client) AckAndPublish(ctx context.Context, lease, topic string, m Message) (Sent, error) {
 	return c.wrapSend(ctx, operationPublish, topic, m, func(ctx context.Context, m Message) (Sent, error) {
-		return c.ackAndSend(ctx, lease, headerTopic, topic, m)
+		return c.ackAndSend(ctx, target{headerTopic, topic}, ackAndSend{lease, m})
 	})
 }
 

@@ -50,9 +50,8 @@ func TestPublishReportsItsCopies(t *testing.T) {
 	if again, err := s.Publish(ctx, "t", m); err != nil || !again.Duplicate || again.ID != first.ID || again.Copies != nil {
 		t.Errorf("the repeat returned %+v, %v", again, err)
 	}
-	// These attributes are too large for a header, so the client sends a batch. The response to a batch does
-	// not report the number of copies.
-	if large, err := s.Publish(ctx, "t", client.Message{Attributes: map[string]string{"a": strings.Repeat("x", 3000)}}); err != nil || large.Copies != nil {
+	// These attributes are too large for a header, so the client sends a batch.
+	if large, err := s.Publish(ctx, "t", client.Message{Attributes: map[string]string{"a": strings.Repeat("x", 3000)}}); err != nil || !reflect.DeepEqual(large.Copies, new(1)) {
 		t.Errorf("the large publish returned %+v, %v", large, err)
 	}
 	must(t, s.Unsubscribe(ctx, "t", "q"))

@@ -21,7 +21,7 @@ var figureSources = map[string][3]string{
 	"The first renewal of a brief lease":                 {"renewer.go:renewBriefAfter", "_lease.py:BRIEF_PAUSE", "worker/engine.ts:EXTEND_BRIEF_AFTER"},
 	"The longest pause between renewals":                 {"renewer.go:renewEvery", "_lease.py:LONGEST_PAUSE", "renewer.ts:LONGEST_PAUSE"},
 	"The longest wait for a silent node during a lease":  {"consumer.go:failoverAfter", "_lease.py:FAILOVER_AFTER", "retry.ts:FAILOVER_AFTER"},
-	"The longest pause for a rate limit":                 {"consumer.go:maxRatePause", "_worker.py:POLL_WAIT", "worker/engine.ts:POLL_WAIT"},
+	"The longest pause for a rate limit":                 {"consumer.go:maxRatePause", "_receiver.py:POLL_WAIT", "worker/engine.ts:POLL_WAIT"},
 }
 
 // clientSources has each client's directory, and how many milliseconds its unit of time has.

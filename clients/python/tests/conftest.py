@@ -123,15 +123,29 @@ def run_once(spool: Spool, handler: Callable[[spoolraft.Delivery], object], **op
     worker.run()
 
 
+def outcomes(*items: dict[str, Any]) -> bytes:
+    """Encodes the response to a batch of sends. A success has the id "1-N", with the item's `number` or 1."""
+    body = bytes([1, 3, len(items)])
+    for item in items:
+        status, kind = item["status"], item.get("kind", "").encode()
+        rest = [1, 1, item.get("number", 1)] if status < 300 else [8, 0, len(kind), *kind, 3, *b"No."]
+        body += bytes([len(rest) + 2, status & 0x7F | 0x80, status >> 7, *rest])
+    return body
+
+
 class Observed(urllib3.PoolManager):
-    """A connection pool that calls a function before each request, with the last segment of the request's path."""
+    """A connection pool that calls a function before each request, with the last segment of the request's path.
+
+    A receive that carries acks is called "refill".
+    """
 
     def __init__(self, observe: Callable[[str], object]) -> None:
         super().__init__(maxsize=100)
         self._observe = observe
 
     def urlopen(self, method: str, url: str, redirect: bool = True, **options: Any) -> urllib3.BaseHTTPResponse:
-        self._observe(url.partition("?")[0].rpartition("/")[2])
+        route = url.partition("?")[0].rpartition("/")[2]
+        self._observe("refill" if route == "recv-batch" and options.get("body") else route)
         return super().urlopen(method, url, redirect, **options)
 
 

@@ -225,7 +225,7 @@ def test_waiting_receives_hold_no_threads(spool: Spool, monkeypatch: pytest.Monk
 
 def test_pausing_calls_hold_no_threads(scripted: Callable[..., Scripted], monkeypatch: pytest.MonkeyPatch) -> None:
     async def main() -> None:
-        calls = [asyncio.create_task(client.publish("t", "order")) for _ in range(20)]
+        calls = [asyncio.create_task(client.send_batch("q", [Message("order")])) for _ in range(20)]
         await asyncio.to_thread(until, lambda: len(server.paths) == len(calls))
 
     monkeypatch.setattr("spoolraft._async_steps.MAX_THREADS", 1)

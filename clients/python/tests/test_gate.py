@@ -87,7 +87,7 @@ class Process:
 
 @pytest.fixture
 def process(spool: Spool, monkeypatch: pytest.MonkeyPatch) -> Iterator[Process]:
-    monkeypatch.setattr("spoolraft._worker.POLL_WAIT", 0)
+    monkeypatch.setattr("spoolraft._receiver.POLL_WAIT", 0)
     monkeypatch.setattr("spoolraft._lease.LONGEST_PAUSE", 0.01)
     process = Process(spool)
     workers = process.ordinary, process.guarded

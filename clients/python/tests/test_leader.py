@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 import urllib3
-from conftest import Scripted, Spool, until
+from conftest import Scripted, Spool, outcomes, until
 
 import spoolraft
 from spoolraft._leader import Shortcut
@@ -94,7 +94,7 @@ def shortcut_client(follower: Scripted, leader: Scripted, **options: Any) -> spo
 
 
 def stored(leads: str) -> tuple[int, dict[str, str], bytes]:
-    return 201, {"Spooler-Message-Id": "1-1", "Spooler-Leader": leads}, b'{"items": [{"status": 201, "id": "1-1"}]}'
+    return 201, {"Spooler-Message-Id": "1-1", "Spooler-Leader": leads}, outcomes({"status": 201})
 
 
 PROBED = (200, {"Spooler-Leader": "true"}, b"")

@@ -18,7 +18,7 @@ from spoolraft._lease import Renewer, _Renewal
 
 @pytest.fixture(autouse=True)
 def short_polls(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("spoolraft._worker.POLL_WAIT", 0)
+    monkeypatch.setattr("spoolraft._receiver.POLL_WAIT", 0)
 
 
 def left(delivery: Delivery) -> float:
@@ -62,13 +62,16 @@ def test_a_long_job_of_a_fast_worker_gets_the_full_lease(spool: Spool, monkeypat
     assert pauses == [1]
 
 
+@pytest.mark.parametrize("nacks", [0, 1])
 def test_a_message_whose_lease_has_expired_starts_with_the_full_lease(
-    spool: Spool, monkeypatch: pytest.MonkeyPatch
+    spool: Spool, nacks: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("spoolraft._slots.Slots.is_fast", True)
     monkeypatch.setattr("spoolraft._lease.BRIEF_PAUSE", 600)
     spool.client.update_queue("q", leaseTimeoutSeconds=3600)
     spool.client.send("q", "order")
+    for _ in range(nacks):
+        spool.client.nack(spool.client.receive("q"), reason="timeout", delay=0)
     spool.client.receive("q", lease=1)
     lengths = []
     with working(spool, lambda delivery: lengths.append(left(delivery))):

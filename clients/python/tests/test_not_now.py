@@ -14,7 +14,7 @@ from spoolraft import Delivery, Message, NotNow, Settlement, Worker
 
 @pytest.fixture(autouse=True)
 def short_polls(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("spoolraft._worker.POLL_WAIT", 0)
+    monkeypatch.setattr("spoolraft._receiver.POLL_WAIT", 0)
 
 
 @pytest.mark.parametrize(

@@ -23,7 +23,7 @@ def backlog(spool: Spool, monkeypatch: pytest.MonkeyPatch) -> Spool:
     """Every handler counts as quick and starts in time, however busy the machine is."""
     monkeypatch.setattr("spoolraft._slots.HORIZON", 600)
     monkeypatch.setattr("spoolraft._slots.START_WITHIN", 600)
-    monkeypatch.setattr("spoolraft._worker.POLL_WAIT", 0)
+    monkeypatch.setattr("spoolraft._receiver.POLL_WAIT", 0)
     spool.client.send_batch("q", [Message(str(n)) for n in range(COUNT)])
     return spool
 

@@ -1,11 +1,10 @@
 """Invalid arguments, and responses that a healthy cluster does not give."""
 
-import json
 from collections.abc import Callable
 from typing import Any
 
 import pytest
-from conftest import Reply, Scripted
+from conftest import Reply, Scripted, outcomes
 
 import spoolraft
 from spoolraft import Message, OutcomeUnknown, Refused
@@ -18,8 +17,8 @@ GATEWAY: Reply = (503, {}, b'{"message": "No upstream."}')
 LOGIN: Reply = (200, {}, b"<html>Sign in</html>")
 
 
-def items(*outcomes: dict[str, Any]) -> Reply:
-    return 200, {}, json.dumps({"items": [{"message": "No.", "id": "1-1", **o} for o in outcomes]}).encode()
+def items(*each: dict[str, Any]) -> Reply:
+    return 200, {}, outcomes(*each)
 
 
 @pytest.mark.parametrize(

@@ -2,7 +2,6 @@
 
 import asyncio
 import functools
-import json
 import random
 import subprocess
 import threading
@@ -13,7 +12,7 @@ from unittest import mock
 
 import pytest
 import urllib3
-from conftest import Meddler, Observed, Reply, Scripted, Spool, until
+from conftest import Meddler, Observed, Reply, Scripted, Spool, outcomes, until
 
 import spoolraft
 from spoolraft import AsyncClient, OutcomeUnknown, Sent, Unavailable
@@ -29,7 +28,7 @@ class Callers:
 
     def __init__(self, spool: Spool, kind: str, threads: ThreadPoolExecutor, pool: urllib3.PoolManager) -> None:
         self.client = AsyncClient(spool.nodes, "test", spool=spool.name, pool=pool)
-        self.lanes = self.client.sync._transport.sharer()._lanes
+        self.lanes = self.client.sync._transport.sharer(of_leases=False)._lanes
         self._kind = kind
         self._threads = threads
 
@@ -61,7 +60,7 @@ Connect = Callable[[urllib3.PoolManager], Callers]
 def connect(spool: Spool, kind: str, monkeypatch: pytest.MonkeyPatch) -> Iterator[Connect]:
     monkeypatch.setattr("spoolraft._sharer.MAX_REQUESTS", 0)
     monkeypatch.setattr("spoolraft._sharer.MAX_WAIT", 120)
-    monkeypatch.setattr("spoolraft._instrumented._is_original", lambda _: True)
+    monkeypatch.setattr("spoolraft._instrumented._are_original", lambda *_: True)
     with ThreadPoolExecutor(64) as threads:
         yield functools.partial(Callers, spool, kind, threads)
 
@@ -123,20 +122,20 @@ def test_a_member_gets_its_result_while_others_are_retried(
     spool: Spool, connect: Connect, scripted: Callable[..., Scripted]
 ) -> None:
     def batch(*items: object) -> Reply:
-        return 200, {}, json.dumps({"items": items}).encode()
+        return 200, {}, outcomes(*items)
 
     def hold_the_retry(_: str) -> None:
         if server.paths:
             until(sends[1].done)
 
     busy = {"status": 503, "message": "No."}
-    first, second, third = ({"status": 201, "id": name} for name in "abc")
+    first, second, third = ({"status": 201, "number": number} for number in (1, 2, 3))
     server = scripted(batch(busy, second, busy), batch(first, third))
     spool.nodes = [server.url]
     callers = connect(Observed(hold_the_retry))
     sends = [callers.join(text) for text in "abc"]
     callers.release()
-    assert [sending.result().id for sending in sends] == ["a", "b", "c"]
+    assert [sending.result().id for sending in sends] == ["1-1", "1-2", "1-3"]
     assert len(server.paths) == 2
 
 
@@ -147,7 +146,9 @@ def test_a_request_keeps_its_turn_only_during_an_outage(
 ) -> None:
     def observe(route: str) -> None:
         if route == "send":
-            turns.append(sum(len(lane.in_flight) for lane in client.sync._transport.sharer()._lanes.values()))
+            turns.append(
+                sum(len(lane.in_flight) for lane in client.sync._transport.sharer(of_leases=False)._lanes.values())
+            )
 
     turns: list[int] = []
     server = scripted((status, {"Retry-After-Ms": "1"}, b'{"message": "No."}'), (201, {"Spooler-Message-Id": "1"}, b""))
@@ -313,7 +314,7 @@ import spoolraft, spoolraft._sharer as sharer
 
 sharer.MAX_REQUESTS, sharer.MAX_WAIT = 0, 120
 client = spoolraft.Client()
-lanes = client._transport.sharer()._lanes
+lanes = client._transport.sharer(of_leases=False)._lanes
 
 def group_of(size):
     while not (groups := [g for lane in list(lanes.values()) if (g := lane.gathering) and len(g.members) == size]):

@@ -29,7 +29,7 @@ def test_a_publish_reports_its_copies(spool: Spool, client: spoolraft.Client) ->
     first = client.publish("t", "x", dedup_key="k", attributes=PAID)
     assert (first.duplicate, first.copies) == (False, 2)
     assert client.publish("t", "x", dedup_key="k") == spoolraft.Sent(first.id, duplicate=True)
-    assert client.publish("t", "large", attributes={"a": "x" * 3000}).copies is None
+    assert client.publish("t", "large", attributes={"a": "x" * 3000}).copies == 1
     client.unsubscribe("t", "q")
     assert client.publish("t", "unrouted").copies == 0
     assert totals(spool) == (2, 1)

@@ -66,11 +66,11 @@ def test_a_broken_log_and_connection_pool_strand_nothing(spool: Spool, monkeypat
 
     def fail_once(operation: str) -> None:
         seen[operation] += 1
-        if seen[operation] == 1 and operation in ("recv-batch", "nack", "ack"):
+        if seen[operation] == 1 and operation in ("recv-batch", "nack", "refill", "ack"):
             explode()
 
-    monkeypatch.setattr("spoolraft._worker.POLL_WAIT", 0)
-    monkeypatch.setattr("spoolraft._worker.ERROR_PAUSE", 0)
+    monkeypatch.setattr("spoolraft._receiver.POLL_WAIT", 0)
+    monkeypatch.setattr("spoolraft._receiver.ERROR_PAUSE", 0)
     monkeypatch.setattr("spoolraft._settler.ERROR_PAUSE", 0)
     monkeypatch.setattr(logging.getLogger("spoolraft"), "filters", [explode])
     spool.client = spool.connect(pool=Observed(fail_once))
@@ -123,7 +123,7 @@ def test_a_thread_is_reused_until_it_is_abandoned(spool: Spool, monkeypatch: pyt
         if delivery.text == "stuck":
             unstick.wait()
 
-    monkeypatch.setattr("spoolraft._worker.POLL_WAIT", 0)
+    monkeypatch.setattr("spoolraft._receiver.POLL_WAIT", 0)
     spool.client.update_queue("q", maxRetries=0)
     spool.client.send_batch("q", map(spoolraft.Message, ["a", "b", "stuck", "c", "d"]))
     with working(spool, handler, timeout=0.01):
@@ -295,13 +295,13 @@ def test_a_slow_request_does_not_hold_up_other_settlements(spool: Spool, monkeyp
     first_sent = threading.Event()
 
     def hold_first(operation: str) -> None:
-        if operation == "ack" and not first_sent.is_set():
+        if operation == "refill" and not first_sent.is_set():
             first_sent.set()
             until(lambda: spool.stats()["ackedTotal"] == 1)
             overtaken.set()
 
     overtaken = threading.Event()
-    monkeypatch.setattr("spoolraft._worker.POLL_WAIT", 0)
+    monkeypatch.setattr("spoolraft._receiver.POLL_WAIT", 0)
     monkeypatch.setattr("spoolraft._sharer.MAX_REQUESTS", 1)
     spool.client.send_batch("q", map(spoolraft.Message, ["first", "second"]))
     observed = spool.connect(pool=Observed(hold_first))
@@ -350,4 +350,4 @@ def test_quick_handlers_of_one_receive_share_a_settlement(spool: Spool, monkeypa
 
     with working(spool, handle, concurrency=9):
         until(lambda: spool.stats()["ackedTotal"] == 9)
-    assert requests.count("ack") + requests.count("settle-batch") <= 3  # the first receive asks for one message
+    assert sum(map(requests.count, ["ack", "settle-batch", "refill"])) <= 3  # the first receive asks for one message

@@ -12,11 +12,13 @@ from ._client import Client, _end
 from ._errors import Error
 from ._instrumented import is_instrumented
 from ._log import warn
-from ._messages import Delivery, Message, Payload, Sent, Settlement
+from ._messages import Delivery, Message, Payload, Sent, Settlement, SettleOp
 from ._poll import Poll, can_wait_on_loop
 from ._process import per_process
-from ._shared_send import SharedSend, fits_shared_request
+from ._requests import Destination
+from ._shared_call import SharedCall
 from ._steps import Steps
+from ._writes import AckAndSend, Send, Settle, Write
 
 # Each kind of call has its own threads, so that none waits behind another kind. A "poll" cannot wait on the loop.
 type Kind = Literal["call", "lease", "receive", "poll"]
@@ -38,15 +40,11 @@ def _awaited[**P, T](
 
     @functools.wraps(method)
     async def call(self: AsyncClient, /, *args: P.args, **kwargs: P.kwargs) -> T:
+        def steps_within(left: float | None) -> Steps[T]:
+            return steps_of(self.sync, *args, **(kwargs | {"timeout": left} if left else kwargs))
+
         timeout: Any = kwargs.get("timeout")
-        end = _end(timeout)
-
-        def steps() -> Steps[T]:
-            if timeout:  # the wait for a thread counts too
-                kwargs["timeout"] = max(end - time.monotonic(), math.ulp(0))
-            return (yield from steps_of(self.sync, *args, **kwargs))
-
-        return await self._threads()[kind].run(steps(), end)
+        return await self._in_threads(kind, steps_within, timeout)
 
     return call
 
@@ -55,6 +53,19 @@ def _declared_as[**P, T](
     method: Callable[Concatenate[Client, P], T], coroutine: Callable[..., Coroutine[Any, Any, T]]
 ) -> Callable[Concatenate[AsyncClient, P], Coroutine[Any, Any, T]]:
     return functools.wraps(method)(coroutine)
+
+
+def _settling[**P](
+    method: Callable[Concatenate[Client, P], None], op: SettleOp
+) -> Callable[Concatenate[AsyncClient, P], Coroutine[Any, Any, None]]:
+    async def settle(self: AsyncClient, delivery: Delivery, *, timeout: float | None = None, **options: Any) -> None:
+        settlement = Settlement(delivery, op, **options)
+        if is_instrumented(self.sync._transport.pool):
+            return await self._in_threads("lease", functools.partial(self.sync._settle, settlement), timeout)
+        with delivery._state.ending():
+            await self._share(Settle(self.sync._requests, settlement), timeout)
+
+    return _declared_as(method, settle)
 
 
 class AsyncClient:
@@ -95,32 +106,74 @@ class AsyncClient:
     subscribe = _awaited(Client.subscribe)
     unsubscribe = _awaited(Client.unsubscribe)
     send_batch = _awaited(Client.send_batch)
-    publish = _awaited(Client.publish)
     publish_batch = _awaited(Client.publish_batch)
-    ack = _awaited(Client.ack, "lease")
-    nack = _awaited(Client.nack, "lease")
-    release = _awaited(Client.release, "lease")
-    postpone = _awaited(Client.postpone, "lease")
-    fail = _awaited(Client.fail, "lease")
-    discard = _awaited(Client.discard, "lease")
     settle_batch = _awaited(Client.settle_batch, "lease")
-    ack_and_send = _awaited(Client.ack_and_send, "lease")
-    ack_and_publish = _awaited(Client.ack_and_publish, "lease")
     renew = _awaited(Client.renew, "lease")
 
+    ack = _settling(Client.ack, "ack")
+    nack = _settling(Client.nack, "nack")
+    release = _settling(Client.release, "release")
+    postpone = _settling(Client.postpone, "postpone")
+    fail = _settling(Client.fail, "fail")
+    discard = _settling(Client.discard, "discard")
+
     async def _send(self, queue: str, payload: Payload, *, timeout: float | None = None, **fields: Any) -> Sent:
-        client = self.sync
-        to, message = client._requests.to_queue(queue), Message(payload, **fields)
-        can_share = fits_shared_request(to, message) and not is_instrumented(client._transport.pool)
-        if client._middleware or not can_share:  # middleware may block
-            return await self._send_in_steps(queue, payload, timeout=timeout, **fields)
-        end = _end(timeout)
-        send = SharedSend(client._transport, client._requests, to, message, end)
-        await send.wait()
-        return send.outcome() or await self._threads()["call"].run(send.alone(), end)
+        return await self._store(self.sync._requests.to_queue(queue), Message(payload, **fields), timeout)
+
+    async def _publish(self, topic: str, payload: Payload, *, timeout: float | None = None, **fields: Any) -> Sent:
+        return await self._store(self.sync._requests.to_topic(topic), Message(payload, **fields), timeout)
 
     send = _declared_as(Client.send, _send)
-    _send_in_steps = _awaited(Client.send)
+    publish = _declared_as(Client.publish, _publish)
+
+    async def ack_and_send(
+        self, delivery: Delivery, queue: str, message: Message, *, timeout: float | None = None
+    ) -> Sent:
+        """Atomically acks a delivery and stores a message. It is safe to retry even without a deduplication key."""
+        return await self._pass_on(delivery, self.sync._requests.to_queue(queue), message, timeout)
+
+    async def ack_and_publish(
+        self, delivery: Delivery, topic: str, message: Message, *, timeout: float | None = None
+    ) -> Sent:
+        """Atomically acks a delivery and publishes a message. It is safe to retry even without a deduplication key."""
+        return await self._pass_on(delivery, self.sync._requests.to_topic(topic), message, timeout)
+
+    async def _store(self, to: Destination, message: Message, timeout: float | None) -> Sent:
+        write = Send(self.sync._requests, to, message)
+        if not self._shares_on_loop(write):
+            return await self._in_threads("call", functools.partial(self.sync._send, to, message), timeout)
+        return await self._share(write, timeout)
+
+    async def _pass_on(self, delivery: Delivery, to: Destination, message: Message, timeout: float | None) -> Sent:
+        write = AckAndSend(self.sync._requests, delivery, to, message)
+        if not self._shares_on_loop(write):
+            steps = functools.partial(self.sync._ack_and_send, delivery, to, message)
+            return await self._in_threads("lease", steps, timeout)
+        with delivery._state.ending():
+            return await self._share(write, timeout)
+
+    def _shares_on_loop(self, write: Write[Sent]) -> bool:
+        """Middleware may block, and so needs a thread."""
+        return write.may_share and not self.sync._middleware and not is_instrumented(self.sync._transport.pool)
+
+    async def _in_threads[T](
+        self, kind: Kind, steps_within: Callable[[float | None], Steps[T]], timeout: float | None
+    ) -> T:
+        end = _end(timeout)
+
+        def steps() -> Steps[T]:
+            left = timeout and max(end - time.monotonic(), math.ulp(0))  # the wait for a thread counts too
+            return (yield from steps_within(left))
+
+        return await self._threads()[kind].run(steps(), end)
+
+    async def _share[T](self, write: Write[T], timeout: float | None) -> T:
+        end = _end(timeout)
+        shared = SharedCall(self.sync._transport, write, end)
+        await shared.wait()
+        if shared.must_go_alone:
+            return await self._threads()["lease" if write.ends_lease else "call"].run(shared.alone(), end)
+        return shared.outcome()
 
     async def __aenter__(self) -> AsyncClient:
         return self

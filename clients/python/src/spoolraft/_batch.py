@@ -4,6 +4,7 @@ import math
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
+from typing import Any
 
 from ._calls import SendCall
 from ._errors import Error, Refused, Unavailable
@@ -15,7 +16,7 @@ from ._transport import Failure, History, Pace, Request, Response, Transport, er
 ITEM_WEIGHT = 128  # stands for the bytes that an item takes beside its payload and attributes
 NOT_SENT = "Not sent, because an earlier request of the batch failed"
 
-Outcomes = list[Json | Failure]
+Outcomes = list[Any]  # the result of each item, or its Failure
 
 
 type GroupKey = tuple[str | None, str]  # the tenant, and the name of one of its groups
@@ -29,7 +30,7 @@ class Item:
     size: int = 0
     idempotent: bool = True
     ordered_group: GroupKey | None = None
-    result: Json | Error = field(default_factory=dict)
+    result: Any = None  # or its Error
     history: History = field(default_factory=History)
     attempted: bool = False  # `result` comes from a request
 
@@ -38,18 +39,20 @@ class Item:
         return True
 
 
+def failed_item(status: int, fields: Json, *, repeatable: bool) -> Failure:
+    failure = Failure(error_of(status, fields, fields.get("retryAfterSeconds", 0)))
+    failure.receipt = repeatable
+    return failure
+
+
 def read_outcomes(response: Response, count: int, *, repeatable: bool = False) -> Outcomes:
-    outcomes: Outcomes = []
-    for item in response.json()["items"]:
-        if item["status"] < 300:
-            outcomes.append(item)
-        else:
-            failure = Failure(error_of(item["status"], item, item.get("retryAfterSeconds", 0)))
-            failure.receipt = repeatable
-            outcomes.append(failure)
-    if len(outcomes) != count:
+    """Reads the response to a batch in JSON."""
+    items = response.json()["items"]
+    if len(items) != count:
         raise ValueError("the response has the wrong number of items")
-    return outcomes
+    return [
+        item if item["status"] < 300 else failed_item(item["status"], item, repeatable=repeatable) for item in items
+    ]
 
 
 class Batch:
@@ -60,13 +63,11 @@ class Batch:
         transport: Transport,
         request: Callable[[Sequence[Item]], Request[Outcomes]],
         new_pace: Callable[[], Pace],
-        single: Callable[[Item], Request[Outcomes] | None] = lambda _: None,
         *,
         stores: bool = False,
     ) -> None:
-        """`single` returns a smaller form of the request for one item, if any. `stores` marks items as messages."""
+        """`stores` marks items as messages."""
         self._stores = stores
-        self._single = single
         self._new_pace = new_pace
         self._transport = transport
         self._request = request
@@ -120,12 +121,6 @@ class Batch:
                 weight = sum(item.size + ITEM_WEIGHT for item in sent)
                 transport.proxy_limit = min(transport.proxy_limit, weight / 2)
                 continue
-            if whole and whole.too_large_for_proxy and (single := self._single(sent[0])):
-                try:
-                    outcomes = yield from transport.attempt(single, pace, send, positions)
-                    whole = None
-                except Failure as failure:
-                    outcomes, whole = [failure], failure
             repeat, last = self._record(sent, outcomes, pace, send)
             rest = self._without_failed_groups(pending[len(sent) :])
             late = pace.over and any(item.history.unknown for item in rest)  # it could miss the deduplication window

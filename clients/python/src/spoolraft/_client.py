@@ -31,9 +31,10 @@ from ._messages import (
 from ._middleware import Middleware, Sending, check_middleware, send_one_through, send_through
 from ._poll import Poll
 from ._requests import MAX_PAGE, Destination, Page, Requests, fits_headers, flag, size_of
-from ._shared_send import fits_shared_request, send_or_share
+from ._shared_call import make_or_share
 from ._steps import TICK, Pause, Steps, blocking, caller_gone, run
 from ._transport import History, Pace, Request, Transport
+from ._writes import AckAndSend, Send, Settle, Write
 
 ABANDON_FOR = 1.0  # limits the cleanup after an interrupted receive
 ABANDON_CANCELLED_FOR = 5.0  # nobody waits for the cleanup after a cancelled one, so it can outlast an election
@@ -491,10 +492,8 @@ class Client:
         return send_one_through(self._middleware, Sending(to.operation, to.name, [message]), send)
 
     def _send_one(self, to: Destination, message: Message, timeout: float | None) -> Steps[Sent]:
-        if fits_shared_request(to, message):
-            return send_or_share(self._transport, self._requests, to, message, _end(timeout))
         if fits_headers(message):
-            return self._call(self._requests.send(to, message), _end(timeout))
+            return make_or_share(self._transport, Send(self._requests, to, message), _end(timeout))
         return self._send_as_batch(to, message, timeout)
 
     def _send_as_batch(self, to: Destination, message: Message, timeout: float | None) -> Steps[Sent]:
@@ -528,18 +527,13 @@ class Client:
         def request(part: Sequence[Item]) -> Request[Outcomes]:
             return self._requests.send_batch(to, [messages[item.index] for item in part])
 
-        def single(item: Item) -> Request[Outcomes] | None:
-            message = messages[item.index]
-            return self._requests.send_item(to, message) if fits_headers(message) else None
-
         items = [
             Item(i, size_of(m), bool(m.dedup_key), (m.tenant, m.group) if m.group else None)
             for i, m in enumerate(messages)
         ]
-        batch = Batch(self._transport, request, lambda: Pace(self._transport, end=end), single, stores=True)
+        batch = Batch(self._transport, request, lambda: Pace(self._transport, end=end), stores=True)
         yield from batch.steps(items)
-        results = [(item.result, item.idempotent) for item in items]
-        return [r if isinstance(r, Error) else Sent(r["id"], keyed and r["status"] == 200) for r, keyed in results]
+        return [item.result for item in items]
 
     @blocking
     def receive(
@@ -654,18 +648,11 @@ class Client:
         return self._settle(Settlement(delivery, "discard"), timeout)
 
     def _settle(self, settlement: Settlement, timeout: float | None) -> Steps[None]:
-        return self._end_lease(settlement.delivery, self._requests.settle(settlement), timeout)
+        yield from self._end_lease(settlement.delivery, Settle(self._requests, settlement), timeout)
 
-    def _end_lease[T](self, delivery: Delivery, request: Request[T], timeout: float | None) -> Steps[T]:
-        state = delivery._state
-        try:
-            with state.settling():
-                result = yield from self._call(request, _end(timeout))
-                state.settled = True
-        except Error as e:
-            state.note(e)
-            raise
-        return result
+    def _end_lease[T](self, delivery: Delivery, write: Write[T], timeout: float | None) -> Steps[T]:
+        with delivery._state.ending():
+            return (yield from make_or_share(self._transport, write, _end(timeout)))
 
     @blocking
     def settle_batch(self, settlements: Iterable[Settlement], *, timeout: float | None = None) -> Steps[None]:
@@ -710,7 +697,7 @@ class Client:
         self, delivery: Delivery, to: Destination, message: Message, timeout: float | None
     ) -> Steps[Sent]:
         def send(final: Message) -> Steps[Sent]:
-            return self._end_lease(delivery, self._requests.ack_and_send(delivery, to, final), timeout)
+            return self._end_lease(delivery, AckAndSend(self._requests, delivery, to, final), timeout)
 
         return self._wrap_send(to, message, send)
 

@@ -1,5 +1,6 @@
 """Recognizes an HTTP layer that may add something of the caller's context, such as its trace, to a request."""
 
+import functools
 import http.client
 from types import FunctionType
 
@@ -11,7 +12,7 @@ _OWN_MODULES = ("urllib3.", "http.client")
 
 def is_instrumented(pool: urllib3.PoolManager) -> bool:
     """Reports whether a subclass, a mock or a patch has replaced a method on the way of a request."""
-    methods = (
+    return not _are_original(
         getattr(pool.request, "__func__", None),
         getattr(pool.urlopen, "__func__", None),
         urllib3.HTTPConnectionPool.urlopen,
@@ -19,7 +20,11 @@ def is_instrumented(pool: urllib3.PoolManager) -> bool:
         HTTPConnection.putrequest,
         http.client.HTTPConnection.putrequest,
     )
-    return not all(map(_is_original, methods))
+
+
+@functools.lru_cache(8, typed=True)  # a wrapper may equal its function
+def _are_original(*methods: object) -> bool:
+    return all(map(_is_original, methods))
 
 
 def _is_original(method: object) -> bool:

@@ -53,8 +53,8 @@ class Options:
 
 def _may_outlast_brief_lease(delivery: Delivery) -> bool:
     """A handler that holds the interpreter lock blocks its renewals, which may be why the previous lease expired."""
-    follows_expiry = delivery.retries > 0 and not delivery.reason
-    return follows_expiry and delivery._state.brief
+    state = delivery._state
+    return delivery.retries > 0 and state.follows_expiry and state.brief
 
 
 class Jobs:
@@ -69,6 +69,7 @@ class Jobs:
         loop: asyncio.AbstractEventLoop | None,
         fail: Callable[[BaseException], None],
         around: Callable[[Delivery], ExitStack],
+        refill: Callable[[Jobs, Sequence[Settlement]], bool],
     ) -> None:
         self.receiving = True
         self.respite = Respite()
@@ -81,7 +82,7 @@ class Jobs:
         self._around = around
         self._runner = Runner(loop)
         self._renewer = Renewer(client._transport, client._requests, options.lease, self._report_renewal)
-        self._settler = Settler(client, shutdown.drain_deadline)
+        self._settler = Settler(client, shutdown.drain_deadline, functools.partial(refill, self))
         self._log = Pool("log", limit=1)
         self._woken: queue.SimpleQueue[tuple[Delivery, Steps | None]] = queue.SimpleQueue()
         self._steps: dict[Delivery, Steps] = {}
@@ -126,7 +127,7 @@ class Jobs:
         yield from self._start_when_open(delivery)
 
     def _start_alone(self, delivery: Delivery) -> Steps:
-        """A last attempt counts only while no other handler can crash it. If it misses its turn, it runs beside them."""
+        """A last attempt counts only while it is alone. If it misses its turn, it runs beside the others."""
         alone_for = delivery._state.alone_for
         self._report(
             f"other jobs wait up to {alone_for:g}s while message {delivery.id} has its last attempt", logging.INFO

@@ -17,6 +17,7 @@ from ._walkable import Walkable
 
 Json = dict[str, Any]
 Payload = bytes | str | dict[str, Any] | list[Any]
+SettleOp = Literal["ack", "nack", "release", "postpone", "fail", "discard"]
 
 MAX_REASON_BYTES = 256
 MAX_PRIORITY = 9
@@ -162,7 +163,7 @@ class Settlement:
     """One item of `Client.settle_batch`. It takes a `delay` and a `reason` if the method named `op` does."""
 
     delivery: Delivery
-    op: Literal["ack", "nack", "release", "postpone", "fail", "discard"] = "ack"
+    op: SettleOp = "ack"
     delay: float | None = None
     reason: str | None = None
 
@@ -277,29 +278,3 @@ def encode_settlement(s: Settlement) -> Json:
     if s.reason:
         item["reason"] = truncate_reason(s.reason)
     return item
-
-
-def decode_delivery(item: Json, state: LeaseState) -> Delivery:
-    """Sets all fields at once, because the constructor of a frozen class takes longer than a quick job."""
-    delivery = object.__new__(Delivery)
-    vars(delivery).update(
-        id=item["id"],
-        payload=item["payload"].encode() if "payload" in item else base64.b64decode(item["payloadBase64"]),
-        lease=item["lease"],
-        retries=item["retries"],
-        created_at=parse_optional_time(item.get("createdAt")),
-        attributes=item.get("attributes", {}),
-        group=item.get("group"),
-        reason=item.get("reason"),
-        moved_from=item.get("movedFrom"),
-        traceparent=item.get("traceparent"),
-        tenant=item.get("tenant"),
-        topic=item.get("topic"),
-        publish_id=item.get("publishId"),
-        first_id=item.get("firstId"),
-        first_created_at=parse_optional_time(item.get("firstCreatedAt")),
-        raw_stable_id=item.get("stableId"),
-        priority=item.get("priority", 0),
-        _state=state,
-    )
-    return delivery

@@ -9,7 +9,8 @@ from functools import lru_cache, partial
 from typing import Any, Literal, NamedTuple
 from urllib.parse import quote, unquote
 
-from ._batch import Outcomes, read_outcomes
+from ._batch import Outcomes, failed_item, read_outcomes
+from ._binary import ACCEPT, CONTENT_TYPE, decode_deliveries, decode_outcomes, encode_ack_and_sends, encode_sends
 from ._errors import OutcomeUnknown
 from ._messages import (
     Delivery,
@@ -18,7 +19,6 @@ from ._messages import (
     Message,
     Sent,
     Settlement,
-    decode_delivery,
     dedup_forms,
     encode_message,
     encode_settlement,
@@ -37,6 +37,7 @@ Page = tuple[list[Json], str | None]  # the items, and the cursor of the next pa
 MAX_ATTRIBUTES_HEADER = 2048
 MAX_PAGE = 1000
 JSON_HEADERS = {"Content-Type": "application/json"}
+BINARY_HEADERS = {"Content-Type": CONTENT_TYPE}
 GUARD = "guard-last-attempt"
 
 
@@ -65,10 +66,23 @@ class Destination(NamedTuple):
     name: str
     operation: Literal["send", "publish"]
 
+    def as_header(self) -> dict[str, str]:
+        return {self.header: quote(self.name, safe=":")}
 
-@lru_cache(1024)  # every send needs one
+
+@lru_cache(1024)  # every receive needs one
 def _segment(name: str) -> str:
     return quote(name, safe="")
+
+
+@lru_cache(1024)
+def _to_queue(spool_path: str, queue: str) -> Destination:
+    return Destination(f"{spool_path}/queues/{_segment(queue)}/send", "Spooler-Queue", queue, "send")
+
+
+@lru_cache(1024)
+def _to_topic(spool_path: str, topic: str) -> Destination:
+    return Destination(f"{spool_path}/topics/{_segment(topic)}/publish", "Spooler-Topic", topic, "publish")
 
 
 class Requests:
@@ -91,10 +105,10 @@ class Requests:
         return f"{self._topic(topic)}/subscriptions/{_segment(queue)}"
 
     def to_queue(self, queue: str) -> Destination:
-        return Destination(f"{self._queue(queue)}/send", "Spooler-Queue", queue, "send")
+        return _to_queue(self._spool, queue)
 
     def to_topic(self, topic: str) -> Destination:
-        return Destination(f"{self._topic(topic)}/publish", "Spooler-Topic", topic, "publish")
+        return _to_topic(self._spool, topic)
 
     def queue(self, method: str, queue: str, settings: Json | None = None) -> Request[Json]:
         return _resource(method, self._queue(queue), settings)
@@ -194,30 +208,21 @@ class Requests:
 
     def ack_and_send(self, d: Delivery, to: Destination, m: Message) -> Request[Sent]:
         send = self.send(to, m)
-        headers = {**send.headers, "Spooler-Lease": d.lease, to.header: quote(to.name, safe=":")}
+        headers = {**send.headers, "Spooler-Lease": d.lease, **to.as_header()}
         return _repeatable(Request("POST", f"{self._spool}/ack-and-send", send.read, headers=headers, body=send.body))
 
     def send_batch(self, to: Destination, messages: Sequence[Message]) -> Request[Outcomes]:
-        return self.send_encoded(to, [encode_message(m) for m in messages])
+        keyed = [bool(m.dedup_key) for m in messages]
+        read = partial(_read_all_sent, keyed=keyed, repeatable=False)
+        body = encode_sends(messages)
+        return Request("POST", f"{to.path}-batch", read, headers=BINARY_HEADERS, body=body, idempotent=all(keyed))
 
-    def send_encoded(self, to: Destination, items: Sequence[Json]) -> Request[Outcomes]:
-        return Request(
-            "POST",
-            f"{to.path}-batch",
-            lambda response: read_outcomes(response, len(items)),
-            headers=JSON_HEADERS,
-            body=_encode({"items": items}),
-            idempotent=all("dedupString" in item or "dedupHash" in item for item in items),
-        )
-
-    def send_item(self, to: Destination, m: Message) -> Request[Outcomes]:
-        """Returns a plain send that reads like a batch of one. It is smaller, because it needs no base64."""
-
-        def read(response: Response) -> Outcomes:
-            return [{"id": send.read(response).id, "status": response.status}]
-
-        send = self.send(to, m)
-        return Request("POST", send.path, read, headers=send.headers, body=send.body, idempotent=send.idempotent)
+    def ack_and_send_batch(self, to: Destination, items: Sequence[tuple[str, Message]]) -> Request[Outcomes]:
+        """Each item has a lease and a message."""
+        read = partial(_read_all_sent, keyed=[bool(m.dedup_key) for _, m in items], repeatable=True)
+        headers = BINARY_HEADERS | to.as_header()
+        body = encode_ack_and_sends(items)
+        return _repeatable(Request("POST", f"{self._spool}/ack-and-send-batch", read, headers=headers, body=body))
 
     def receive(
         self,
@@ -243,14 +248,14 @@ class Requests:
         path = f"{self._queue(queue)}/recv-batch"
         preferences = {"wait-for-rate-limit": True, "brief-lease": brief, GUARD: guard}
         prefer = ", ".join(name for name, is_wanted in preferences.items() if is_wanted)
-        headers = {"Prefer": prefer, "Spoolraft-Ahead": ahead or None}
+        headers = {"Accept": ACCEPT, "Prefer": prefer, "Spoolraft-Ahead": ahead or None}
         read = partial(_read_deliveries, brief=brief)
         return Request("POST", path, read, query, headers, wait=wait, final_kind="rate_limited")
 
     def leases_of(self, receive: Request[list[Delivery]]) -> Request[list[Delivery]]:
         """Repeats a receive without its payloads."""
         query = {"max": 1, "waitSeconds": 0, "receiveKey": receive.query["receiveKey"], "leasesOnly": "true"}
-        return replace(receive, query=query, wait=0, poll=None)
+        return replace(receive, query=query, wait=0, poll=None, body=None)
 
     def settle(self, s: Settlement) -> Request[None]:
         reason = truncate_reason(s.reason)
@@ -302,6 +307,29 @@ def _resource(method: str, path: str, settings: Json | None) -> Request[Json]:
 
 def _repeatable[T](request: Request[T]) -> Request[T]:
     return replace(request, query={"repeatable": "true"})
+
+
+def as_item[T](request: Request[T]) -> Request[Outcomes]:
+    """Returns a single request that reads like a batch of one."""
+
+    def read(response: Response) -> Outcomes:
+        return [request.read(response)]
+
+    return Request(request.method, request.path, read, request.query, request.headers, request.body, request.idempotent)
+
+
+def carrying(
+    receive: Request[list[Delivery]], acks: Sequence[Settlement], on_stored: Callable[[], None]
+) -> Request[list[Delivery]]:
+    """Returns a receive that first stores acks, in the same commit."""
+
+    def read(response: Response) -> list[Delivery]:
+        if response.headers.get("Spoolraft-Settled") == "true":
+            on_stored()
+        return receive.read(response)
+
+    body = _encode({"items": [encode_settlement(ack) for ack in acks]})
+    return replace(receive, read=read, headers={**receive.headers, **JSON_HEADERS}, body=body)
 
 
 def guarding[T](renewal: Request[T]) -> Request[T]:
@@ -373,6 +401,13 @@ def _read_sent(response: Response, *, keyed: bool) -> Sent:
     )
 
 
+def _read_all_sent(response: Response, *, keyed: Sequence[bool], repeatable: bool) -> Outcomes:
+    return [
+        failed_item(status, error, repeatable=repeatable) if error else Sent(id, has_key and status == 200, copies)
+        for (status, id, copies, error), has_key in zip(decode_outcomes(response.body), keyed, strict=True)
+    ]
+
+
 def _read_inspected(response: Response) -> Inspected:
     headers = response.headers
     return Inspected(
@@ -404,13 +439,14 @@ def _read_deliveries(response: Response, *, brief: bool) -> list[Delivery]:
         return []
     backoff = response.headers.get("Spooler-Retry-Backoff") == "true"
     alone_for = int(response.headers.get("Spoolraft-Alone-Ms", 0)) / 1000
+    follows_expiry = "Spoolraft-Expired" in response.headers
     full_length = math.inf if brief else lease_remaining(response.headers)
     deadline = _lease_deadline(response)
 
-    def state_of(item: Json) -> LeaseState:
-        return LeaseState(deadline if "leaseExpiresAt" in item else math.inf, backoff, full_length, brief, alone_for)
+    def new_state(expires: bool) -> LeaseState:
+        return LeaseState(deadline if expires else math.inf, backoff, full_length, brief, alone_for, follows_expiry)
 
-    return [decode_delivery(item, state_of(item)) for item in response.json()["items"]]
+    return decode_deliveries(response.body, new_state)
 
 
 def _read_renewals(response: Response, count: int, *, repeatable: bool) -> Outcomes:

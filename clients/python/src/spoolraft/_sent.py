@@ -7,8 +7,8 @@ from dataclasses import dataclass, field
 class Sent:
     """A stored message. `duplicate` means that an earlier request or attempt had stored one with its key.
 
-    For a publish, `id` is the publish id and `copies` is the number of queues that it reached. The server reports no
-    number for a repeat or in a batch, which the client also uses for attributes above 2 KiB.
+    For a publish, `id` is the publish id and `copies` is the number of queues that it reached. It is None for a
+    repeat.
     """
 
     id: str

@@ -53,7 +53,11 @@ class Settler:
     call the methods, and none of them blocks.
     """
 
-    def __init__(self, client: Client, drain_deadline: Callable[[], float]) -> None:
+    def __init__(
+        self, client: Client, drain_deadline: Callable[[], float], refill: Callable[[Sequence[Settlement]], bool]
+    ) -> None:
+        """`refill` may store acks together with a receive for their slots, and reports whether it has."""
+        self._refill = refill
         self._waiting: dict[str, list[_Attempt]] = {}  # first attempts under "", and retries under their operation
         self._waiting_since = -math.inf
         self._client = client
@@ -115,6 +119,11 @@ class Settler:
         """Makes one attempt, and so never pauses."""
         settlements = [attempt.settlement for attempt in attempts]
         pace = max((attempt.pace for attempt in attempts if attempt.pace), key=lambda pace: pace.timeout, default=None)
+        are_new_acks = pace is None and all(settlement.op == "ack" for settlement in settlements)
+        if are_new_acks and self._refill(settlements):
+            for attempt in attempts:
+                attempt.outcome = {}
+            return ()
         if pace is None:
             patience = failover_within(max(s.delivery._state.deadline for s in settlements))
             pace = Pace(self._client._transport, lambda: math.inf, patience)

@@ -42,6 +42,11 @@ class Slots[J]:
             at_once = min(self._count - len(self._running), self._free, limit)
             return at_once, min(self._ahead, limit - at_once)
 
+    def refill(self, acks: int, limit: int) -> tuple[int, int]:
+        """Is like `await_room` for a receive that carries so many acks. It may lease none while messages come ahead."""
+        at_once = 0 if self._surplus or self._buffer else min(acks, limit)
+        return at_once, min(self._ahead, limit - at_once)
+
     def add(self, jobs: Sequence[J], at_once: int) -> Sequence[J]:
         """Returns the leading jobs, which get the idle handlers. The others wait in the buffer."""
         with self._lock:
@@ -94,6 +99,10 @@ class Slots[J]:
             if not self.held:
                 self.empty_since = time.monotonic()
             self._signal_room()
+
+    @property
+    def has_surplus(self) -> bool:
+        return self._surplus > 0
 
     @property
     def has_buffered(self) -> bool:

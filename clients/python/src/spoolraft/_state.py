@@ -23,6 +23,7 @@ class LeaseState:
     full_length: float = math.inf  # of a lease that is not brief, as far as a response has told
     brief: bool = False  # its receive asked for a brief lease
     alone_for: float = 0  # for how long this last attempt may hold up other jobs in order to run alone
+    follows_expiry: bool = False  # the previous lease of a message in its response may have expired
     settled: bool = False
     age: float = 0  # how long the last response may have waited in a buffer, and so how much earlier the lease may end
     duplicate: Error | None = None  # says that an ack-and-send found its message stored already
@@ -81,6 +82,17 @@ class LeaseState:
             self.duplicate = error
         elif error.status == 507:
             self.found_no_room = True
+
+    @contextlib.contextmanager
+    def ending(self) -> Iterator[None]:
+        """Surrounds a call with which the application ends the lease, and records its result."""
+        try:
+            with self.settling():
+                yield
+                self.settled = True
+        except Error as e:
+            self.note(e)
+            raise
 
     @contextlib.contextmanager
     def settling(self) -> Iterator[None]:

@@ -34,7 +34,7 @@ READY_TIMEOUT = 1.0
 FIRST_PAUSE, LONGEST_PAUSE = 0.05, 2.0
 TRUST_FOR = 1.0  # how long the TLS context is used before the client checks whether the CAs have changed
 RECONNECT_EVERY = 30.0  # how often timeouts may close all connections, whose handshakes can cause further timeouts
-FIRST_BATCH_BYTES, MAX_BATCH_BYTES = 256 << 10, 4 << 20  # of payloads, which base64 enlarges by a third
+FIRST_BATCH_BYTES, MAX_BATCH_BYTES = 256 << 10, 4 << 20  # of payloads
 UPLOAD_TARGET = 5.0  # how long one request of a batch should take at most
 MAX_CARRIERS = 64  # the threads that make the requests of a client's shared calls
 RECEIPT_WINDOW = 100.0  # the server keeps the receipt of a settlement for 120 seconds by its own clock
@@ -268,6 +268,10 @@ def _read_ticket(response: Response) -> str:
 TICKET_REQUEST = Request("GET", "/v1/features", _read_ticket, headers={"Prefer": "wait-for-ticket"})
 
 
+def _new_sharers() -> dict[bool, Sharer]:
+    return {False: Sharer("send", MAX_CARRIERS), True: Sharer("lease", MAX_CARRIERS)}
+
+
 class Transport:
     """Sends requests to the nodes of one cluster. It is safe for threads and survives a fork."""
 
@@ -301,17 +305,19 @@ class Transport:
         self._node = 0 if in_order else random.randrange(len(nodes))
         self._shortcut = Shortcut(self.nodes if prefer_leader else [], self._leads)
         self._sessions = Sessions()
-        self._sharer = Sharer("send", MAX_CARRIERS)
+        self._sharers = _new_sharers()
         self._names_calls = retry_for > 0 and not is_mock
         self.met = False  # a node has responded
 
     def close(self) -> None:
-        self.sharer().close()
+        self.sharer(of_leases=False).close()
+        self.sharer(of_leases=True).close()
         self.pool.clear()
 
-    def sharer(self) -> Sharer:
+    def sharer(self, *, of_leases: bool) -> Sharer:
+        """Writes that end leases have their own threads, so that they never wait behind sends."""
         self._check_fork()
-        return self._sharer
+        return self._sharers[of_leases]
 
     def _check_fork(self) -> None:
         """Replaces the parent's connections, which would mix up responses, and the locks that its threads held."""
@@ -320,8 +326,8 @@ class Transport:
         self._lock = threading.Lock()
         self._shortcut.after_fork()
         self._sessions = Sessions()  # the parent's calls would end those of the child
-        self._inherited.append(self._sharer)  # its garbage collection would continue the parent's pausing requests
-        self._sharer = Sharer("send", MAX_CARRIERS)
+        self._inherited.append(self._sharers)  # their garbage collection would continue the parent's pausing requests
+        self._sharers = _new_sharers()
         if self._trust_check < math.inf:
             self._trust_check = -math.inf  # gevent needs a context of its own class
         self._inherited.append(self.pool.pools)  # even its garbage collection would take such a lock

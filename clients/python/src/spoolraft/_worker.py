@@ -6,35 +6,26 @@ import inspect
 import logging
 import math
 import operator
-import secrets
 import signal
 import time
 from collections.abc import Callable
 
 from ._async_client import AsyncClient
 from ._client import Client
-from ._errors import Error
 from ._jobs import Jobs, Options
-from ._lease import ERROR_PAUSE, FAILOVER_AFTER, Receive, Stopwatch, as_error
-from ._link import BatchLimit
 from ._log import describe, warn
 from ._messages import Delivery, check_seconds
 from ._middleware import around_handler
+from ._receiver import Receiver
 from ._runner import NO_GENERATORS
-from ._settler import GATEWAY_ERRORS, SETTLE_GRACE, is_temporary, may_be_from_gateway
-from ._sharer import MAX_ITEMS
 from ._shutdown import Shutdown
 from ._signals import Stoppable, handling_stop_signals, running
 from ._slots import Slots
-from ._steps import TICK, run
+from ._steps import TICK
 from ._threads import start_thread
-from ._transport import History, Pace, Request
 from ._untraced import untraced
 
 LONGEST_LEASE = 365 * 24 * 3600
-POLL_WAIT = 2.0  # short, because a shutdown lets receives finish: a cancelled one may still lease a message
-REPORT_AFTER = 10.0  # how long a receive is retried before the failure is logged
-DOWNLOAD_TARGET = 1.0  # how long the download of a batch should take at most, because its handlers wait for all of it
 SAME_STOP_WITHIN = 0.5  # timeout(1) signals the process and its group, and systemd can add SIGHUP to SIGTERM
 ABORT_FOR = 3.0  # how long a second signal leaves for releasing messages
 
@@ -85,9 +76,7 @@ class Worker:
         lease = lease and min(lease, LONGEST_LEASE)
         self._options = Options(queue, handler, float(timeout or math.inf), lease, backoff)
         self._shutdown = Shutdown(float(drain_timeout))
-        self._batch = BatchLimit(1, 1, MAX_ITEMS, DOWNLOAD_TARGET)  # the first message shows what the link can carry
-        self._has_received = False  # a receive has succeeded, even without a message
-        self._out_of_work = False  # the latest poll found nothing, and no message was held during its second half
+        self._receiver = Receiver(self._client, self._options, self._slots, self._shutdown)
 
     def stop(self) -> None:
         """Begins a graceful shutdown. Any thread, handler or signal handler may call it."""
@@ -137,11 +126,24 @@ class Worker:
         if self in running:
             raise RuntimeError("the worker is already running; raise its concurrency or create another")
         around = functools.partial(around_handler, self._client._middleware, self._queue)
-        jobs = Jobs(self._client, self._options, self._slots, self._shutdown, loop, self._fail, around)
+        jobs = Jobs(
+            self._client, self._options, self._slots, self._shutdown, loop, self._fail, around, self._receiver.refill
+        )
+
+        @untraced()
+        def receive() -> None:
+            try:
+                self._receiver.run(jobs)
+            except BaseException as e:
+                self._fail(e)
+            finally:
+                jobs.receiving = False
 
         def work() -> None:
             try:
-                jobs.run(lambda: self._receive(jobs))
+                jobs.run(receive)
+                with untraced():
+                    self._receiver.abandon()  # a refill may have outlasted the polls
             except BaseException as e:
                 self._fail(e)
             finally:
@@ -162,83 +164,6 @@ class Worker:
             warn(
                 "queue %s: the worker cannot continue and stops: %s", self._queue, describe(error), level=logging.ERROR
             )
-
-    @untraced()
-    def _receive(self, jobs: Jobs) -> None:
-        """Receives for all idle slots in one request, so that their number does not affect the cost of waiting."""
-        try:
-            while not self._shutdown.begun:
-                at_once, ahead = self._slots.await_room(self._batch.size)
-                if deliveries := self._next(jobs, at_once, ahead):
-                    jobs.start(deliveries, at_once)
-                del deliveries  # a waiting worker must not keep payloads in memory
-                self._shutdown.pause(jobs.respite.left)
-        except BaseException as e:
-            self._fail(e)
-        finally:
-            jobs.receiving = False
-
-    def _next(self, jobs: Jobs, count: int, ahead: int) -> list[Delivery]:
-        """Polls with one receive key until it gets messages, the key is spent, or a pause or the shutdown begins."""
-        client, shutdown, key, history = self._client, self._shutdown, secrets.token_hex(16), History()
-        failed: Pace | None = None
-        rejections = 0
-        while jobs.takes_work:
-            request = self._receive_request(key, count, ahead)
-            receive, pace = Receive(client._transport, client._requests, request), self._receive_pace(failed)
-            began = time.monotonic()
-            try:
-                stopwatch = Stopwatch()
-                deliveries = run(receive.steps(pace, history))
-                age = stopwatch.elapsed
-                for delivery in deliveries:
-                    delivery._state.age = age
-                self._has_received = True
-                self._out_of_work = not deliveries and self._slots.empty_since <= began + min(age, POLL_WAIT) / 2
-                if deliveries:
-                    self._batch.fit(len(deliveries), receive.took)
-                    return deliveries
-                failed, rejections = None, 0
-            except BaseException as cause:
-                self._out_of_work = False
-                history.unknown |= not isinstance(cause, Error)
-                e, failed = as_error(cause), pace
-                if e.kind == "receive_key_spent":
-                    return []
-                rejections = rejections + 1 if may_be_from_gateway(e) else 0
-                awaits_gateway = self._has_received and 0 < rejections <= GATEWAY_ERRORS
-                if rejections == 1:  # a mistake in the configuration ends a new worker after the second one
-                    shutdown.pause(ERROR_PAUSE)
-                elif not is_temporary(e) and not awaits_gateway:
-                    raise
-                elif e.kind == "rate_limited":
-                    shutdown.pause(min(e.retry_after or ERROR_PAUSE, POLL_WAIT))  # the limit may be lifted meanwhile
-                elif not shutdown.begun:
-                    warn("queue %s: receiving failed and will be retried: %s", self._queue, e)
-                    shutdown.pause(ERROR_PAUSE)
-        if history.unknown:  # an attempt without a response may have leased messages
-            try:
-                client._abandon_receive(self._queue, key, time.monotonic() + SETTLE_GRACE, FAILOVER_AFTER)
-            except BaseException as e:
-                warn("queue %s: messages may stay leased until their leases expire: %s", self._queue, describe(e))
-        return []
-
-    def _receive_request(self, key: str, count: int, ahead: int) -> Request[list[Delivery]]:
-        lease = self._options.lease
-        brief = lease is None and self._slots.is_fast
-        requests = self._client._requests
-        return requests.receive(self._queue, key, count, POLL_WAIT, lease, ahead=ahead, brief=brief, guard=True)
-
-    def _receive_pace(self, failed: Pace | None) -> Pace:
-        """If no node has ever responded, the address may be wrong, so the first failure is logged early."""
-        transport, shutdown = self._client._transport, self._shutdown
-        report_at = time.monotonic() + (REPORT_AFTER if failed or transport.met else ERROR_PAUSE)
-
-        def end() -> float:  # a download may be cut short, because its leases can be found again by their key
-            return shutdown.stopped_at + POLL_WAIT + FAILOVER_AFTER
-
-        timeout = 2 * failed.timeout if failed and failed.timed_out else FAILOVER_AFTER
-        return Pace(transport, lambda: min(report_at, shutdown.stopped_at), timeout, end=end)
 
 
 def run_workers(*workers: Worker) -> None:

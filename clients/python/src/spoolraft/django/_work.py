@@ -97,7 +97,7 @@ class Work:
 
     def _retire_when_idle(self, stopped: threading.Event) -> None:
         while not stopped.wait(IDLE_CHECK_EVERY):
-            if all(r.out_of_work for r in self._relays) and all(w._out_of_work for w in self.task_workers):
+            if all(r.out_of_work for r in self._relays) and all(w._receiver.out_of_work for w in self.task_workers):
                 self._retire()
 
     def _retire(self) -> None:

@@ -100,7 +100,7 @@ class SpoolTest(TransactionTestCase):
         logging.disable()
 
     def work(self, *arguments: str) -> None:
-        with mock.patch("spoolraft._worker.POLL_WAIT", 1):
+        with mock.patch("spoolraft._receiver.POLL_WAIT", 1):
             call_command("spoolraft_work", *arguments, stdout=io.StringIO(), stderr=io.StringIO())
 
     def redrive(self) -> None:

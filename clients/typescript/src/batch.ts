@@ -13,6 +13,7 @@ const ITEM_WEIGHT = 128;
 export interface Success {
   status: number;
   id?: string;
+  copies?: number;
   /** When a renewed lease ends. */
   deadline?: number;
 }
@@ -48,9 +49,9 @@ export interface Callers<T> {
   finish(item: Item<T>, failure: Failure | undefined, send: SendCall | undefined): void;
 }
 
-interface Messages<T> {
-  /** Returns a smaller form of the request for one message, if there is any. */
-  single(value: T): Request<Outcomes> | undefined;
+interface Options<T> {
+  /** The values are sends or publishes, whose calls are named. */
+  stores?: boolean;
   callers?: Callers<T>;
 }
 
@@ -81,8 +82,7 @@ export class Batch<T> {
     private readonly transport: Transport,
     private readonly build: Build<T>,
     private readonly limits: Limits,
-    /** It is set if the values are messages. */
-    private readonly messages?: Messages<T>,
+    private readonly options: Options<T> = {},
   ) {}
 
   async run(values: T[], traits?: (value: T) => Traits): Promise<(Success | SpoolraftError)[]> {
@@ -102,7 +102,7 @@ export class Batch<T> {
       start += part.length;
       for (const [position, item] of part.entries()) item.position = position;
       const keyed = part.every((item) => item.idempotent);
-      outage = await this.transport.sendCall(Boolean(this.messages), keyed, (send) => this.#runPart(part, send));
+      outage = await this.transport.sendCall(this.options.stores, keyed, (send) => this.#runPart(part, send));
     }
     const unsent = `It was not sent, because an earlier request of the batch failed${outage ? `: ${outage.message}` : "."}`;
     return items.map((item) => item.result ?? new UnavailableError(unsent));
@@ -120,7 +120,7 @@ export class Batch<T> {
   async #runPart(part: Item<T>[], send?: SendCall): Promise<SpoolraftError | undefined> {
     const { transport } = this;
     const pace = transport.pace(this.limits);
-    const callers = this.messages?.callers;
+    const { callers } = this.options;
     let pending = this.#withoutFailedGroups(part);
     for (;;) {
       pending = callers?.awaited(pending) ?? pending;
@@ -150,9 +150,6 @@ export class Batch<T> {
     const size = items.reduce((sum, item) => sum + item.size, 0);
     const positions = items.map((item) => item.position);
     const outcomes = await this.transport.attempt(this.build(items.map((item) => item.value)), pace, send, positions);
-    const refusedAlone = outcomes instanceof Failure && outcomes.tooLargeForProxy && items.length === 1;
-    const single = refusedAlone && this.messages?.single(items[0].value);
-    if (single) return this.transport.attempt(single, pace, send, positions);
     if (size === 0) return outcomes;
     if (!(outcomes instanceof Failure)) this.transport.batchBytes.fit(size, now() - began);
     else if (outcomes.timedOut || outcomes.error.status === 408) this.transport.batchBytes.shrink(size);
@@ -178,10 +175,10 @@ export class Batch<T> {
       if (mayRetry) last = failure;
       if (mayRetry || followsRetry) {
         repeat.push(item);
-        this.messages?.callers?.repeat(item);
+        this.options.callers?.repeat(item);
       } else {
         if (failure && item.group) this.#failedGroups.add(item.group);
-        this.messages?.callers?.finish(item, failure, send);
+        this.options.callers?.finish(item, failure, send);
       }
     }
     return { repeat, last };

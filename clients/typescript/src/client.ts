@@ -4,15 +4,24 @@ import { Batch } from "./batch.js";
 import { checkMs, checkOptions } from "./check.js";
 import { Delivery } from "./delivery.js";
 import { BatchError, requestError, SpoolraftError } from "./errors.js";
-import { type Encoded, encode, type Message, type MessageOptions, type Sent, sentAs, sizeOf } from "./message.js";
+import {
+  type Encoded,
+  encode,
+  fitsHeaders,
+  type Message,
+  type MessageOptions,
+  type Sent,
+  sentAs,
+  sizeOf,
+} from "./message.js";
 import { sendThrough } from "./middleware.js";
 import { Receive } from "./receive.js";
 import type { Destination, Settle } from "./requests.js";
 import { ERROR_PAUSE } from "./retry.js";
-import { Sender } from "./sender.js";
 import { clamp, now, sleepUntil } from "./time.js";
+import { Writer } from "./writer.js";
+import { AckAndSend, Send, Settling } from "./writes.js";
 
-const MAX_ATTRIBUTES_HEADER = 2048;
 const ABANDON_FOR = 1000; // It limits the cleanup after a receive that was aborted or failed.
 const SETTLE_OPTIONS = {
   ack: [],
@@ -48,7 +57,7 @@ export interface Settlement {
  * `P` maps the names of queues and topics to their payload types, as in `new Client<{ orders: Order }>()`.
  */
 export class Client<P extends object = AnyPayloads> extends Admin<P> {
-  readonly #sender = new Sender(this.transport, this.requests);
+  readonly #writer = new Writer(this.transport);
 
   /** Stores a message once, with retries. Strings and bytes are stored as they are, and any other payload as JSON. */
   async send<Q extends Name<P>>(queue: Q, payload: P[Q], options?: SendOptions): Promise<Sent> {
@@ -63,7 +72,7 @@ export class Client<P extends object = AnyPayloads> extends Admin<P> {
   async #send(to: Destination, payload: unknown, { signal, ...options }: SendOptions = {}): Promise<Sent> {
     const [sent] = await this.#wrap(to, [Object.assign(options, { payload })], async ([message]) => {
       checkOptions({ signal }, "signal");
-      if (fitsHeaders(message)) return [await this.#sender.send(to, message, signal)];
+      if (fitsHeaders(message)) return [await this.#writer.make(new Send(this.requests, to, message, signal))];
       return (await this.#sendBatch(to, [message], { signal })).map(orThrow<Sent>);
     });
     return sent;
@@ -105,8 +114,9 @@ export class Client<P extends object = AnyPayloads> extends Admin<P> {
     options: CallOptions = {},
   ): Promise<(Sent | SpoolraftError)[]> {
     checkOptions(options, "signal");
-    const single = (message: Encoded) => (fitsHeaders(message) ? this.requests.sendItem(to, message) : undefined);
-    const batch = new Batch<Encoded>(this.transport, (part) => this.requests.sendBatch(to, part), options, { single });
+    const batch = new Batch<Encoded>(this.transport, (part) => this.requests.sendBatch(to, part), options, {
+      stores: true,
+    });
     const results = await batch.run(messages, (message) => ({
       size: sizeOf(message),
       idempotent: message.keyed,
@@ -169,7 +179,7 @@ export class Client<P extends object = AnyPayloads> extends Admin<P> {
   async postpone(delivery: Delivery, options?: CallOptions & { reason?: string; delayMs?: number }): Promise<void> {
     const { signal, ...rest } = options ?? {};
     const sameOptions = checked({ ...rest, delivery, op: "nack" });
-    const result = this.call(this.requests.settle({ ...sameOptions, op: "postpone" }), { signal });
+    const result = this.#writer.make(new Settling(this.requests, { ...sameOptions, op: "postpone" }, signal));
     delivery.leaseState.track(result);
     return result;
   }
@@ -185,7 +195,7 @@ export class Client<P extends object = AnyPayloads> extends Admin<P> {
   }
 
   #settle({ signal, ...settlement }: Settlement & CallOptions): Promise<void> {
-    const result = this.call(this.requests.settle(checked(settlement)), { signal });
+    const result = this.#writer.make(new Settling(this.requests, checked(settlement), signal));
     settlement.delivery.leaseState.track(result);
     return result;
   }
@@ -227,7 +237,7 @@ export class Client<P extends object = AnyPayloads> extends Admin<P> {
   ): Promise<Sent> {
     const lease = leaseOf(delivery);
     const results = this.#wrap(to, [{ ...options, payload }], async ([message]) => [
-      await this.call(this.requests.ackAndSend(lease, to, message), { signal }),
+      await this.#writer.make(new AckAndSend(this.requests, lease, to, message, signal)),
     ]);
     delivery.leaseState.track(results); // The worker's ack must also wait for middleware that has yet to send.
     return results.then(([sent]) => sent);
@@ -270,8 +280,4 @@ function orThrow<T>(result: T | SpoolraftError): T {
 function allOrThrow<T>(results: (T | SpoolraftError)[]): T[] {
   if (results.some((result) => result instanceof SpoolraftError)) throw new BatchError(results);
   return results as T[];
-}
-
-function fitsHeaders(message: Encoded): boolean {
-  return (message.attributesHeader?.length ?? 0) <= MAX_ATTRIBUTES_HEADER;
 }

@@ -7,11 +7,10 @@ import type { MessageState, MovedFrom } from "./resources.js";
 export interface Received {
   id: string;
   lease: string;
-  leaseExpiresAt?: string;
+  leaseExpires?: boolean;
   retries: number;
-  payload?: string;
-  payloadBase64?: string;
-  createdAt?: string;
+  body: Buffer;
+  createdAtMs?: number;
   attributes?: Record<string, string>;
   group?: string;
   tenant?: string;
@@ -22,7 +21,7 @@ export interface Received {
   traceparent?: string;
   stableId?: string;
   firstId?: string;
-  firstCreatedAt?: string;
+  firstCreatedAtMs?: number;
   priority?: number;
 }
 
@@ -57,11 +56,11 @@ export class Delivery<T = unknown> {
   readonly firstId?: string;
   readonly #item: Received;
   readonly #state = new LeaseState();
-  #bytes: Buffer | undefined;
   #data: unknown;
 
   /** @internal */
   constructor(item: Received) {
+    item.body = Buffer.from(item.body); // A delivery that is kept must not keep its whole response in memory.
     this.#item = item;
     this.id = item.id;
     this.retries = item.retries;
@@ -100,22 +99,20 @@ export class Delivery<T = unknown> {
 
   /** The payload, decoded as UTF-8. */
   get text(): string {
-    return this.#item.payload ?? this.bytes.toString();
+    return this.bytes.toString();
   }
 
   get bytes(): Buffer {
-    const { payload, payloadBase64 = "" } = this.#item;
-    this.#bytes ??= payload === undefined ? Buffer.from(payloadBase64, "base64") : Buffer.from(payload);
-    return this.#bytes;
+    return this.#item.body;
   }
 
   get createdAt(): Date | undefined {
-    return this.#item.createdAt ? new Date(this.#item.createdAt) : undefined;
+    return this.#item.createdAtMs ? new Date(this.#item.createdAtMs) : undefined;
   }
 
   /** The time of the first send of a message that has moved. */
   get firstCreatedAt(): Date | undefined {
-    return this.#item.firstCreatedAt ? new Date(this.#item.firstCreatedAt) : undefined;
+    return this.#item.firstCreatedAtMs ? new Date(this.#item.firstCreatedAtMs) : undefined;
   }
 
   /** The token that settles or renews this delivery. */

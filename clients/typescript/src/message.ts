@@ -8,6 +8,7 @@ import { isError } from "./errors.js";
 import { wholeSeconds } from "./time.js";
 
 const MAX_PRIORITY = 9;
+const MAX_ATTRIBUTES_HEADER = 2048;
 export const MESSAGE_FIELDS = [
   "payload",
   "dedupKey",
@@ -48,7 +49,7 @@ export interface Sent {
   id: string;
   /** An earlier request or attempt had stored a message with this key already. */
   duplicate: boolean;
-  /** How many queues a publish reached. It is absent for a repeat, a batch and attributes above 2 KiB. */
+  /** How many queues a publish reached. It is absent for a repeat. */
   copies?: number;
 }
 
@@ -111,7 +112,15 @@ function copyAttributes(attributes: MessageOptions["attributes"]): MessageOption
   if (typeOf(attributes) !== "Object" || Object.values(attributes).some((value) => typeof value !== "string")) {
     throw new TypeError("attributes must be a plain object whose values are strings.");
   }
+  if (Object.entries(attributes).some(([name, value]) => !name.isWellFormed() || !value.isWellFormed())) {
+    throw new TypeError("attributes must be valid Unicode, but have half of a surrogate pair.");
+  }
   return Object.keys(attributes).length > 0 ? { ...attributes } : undefined;
+}
+
+/** Reports whether a single request can carry the message's attributes. */
+export function fitsHeaders({ attributesHeader = "" }: Encoded): boolean {
+  return attributesHeader.length <= MAX_ATTRIBUTES_HEADER;
 }
 
 /** Returns the bytes by which the size of a batch is limited. */
@@ -120,8 +129,10 @@ export function sizeOf({ body, attributesHeader = "" }: Encoded): number {
 }
 
 /** Returns the result of a message that a batch has stored. */
-export function sentAs({ keyed }: Encoded, { id, status }: Success): Sent {
-  return { id: String(id), duplicate: keyed && status === 200 };
+export function sentAs({ keyed }: Encoded, { id, status, copies }: Success): Sent {
+  const sent: Sent = { id: String(id), duplicate: keyed && status === 200 };
+  if (copies !== undefined) sent.copies = copies;
+  return sent;
 }
 
 export function encodeTime(name: string, time: Date | undefined): string | undefined {

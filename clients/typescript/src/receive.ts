@@ -14,8 +14,13 @@ export class Receive {
   constructor(
     private readonly transport: Transport,
     private readonly requests: Requests,
-    private readonly poll: Poll,
+    readonly poll: Poll,
   ) {}
+
+  /** An attempt without a response may lease messages under the key. */
+  get inDoubt(): boolean {
+    return this.#history.unknown;
+  }
 
   /** Polls once. It renews the leases if the response takes a third of their time to arrive. */
   async call(pace: Pace): Promise<Grant> {

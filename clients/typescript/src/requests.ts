@@ -2,6 +2,7 @@
 
 import assert from "node:assert";
 import type { Outcomes, Success } from "./batch.js";
+import { ACCEPT, CONTENT_TYPE, decodeDeliveries, decodeOutcomes, encodeAckAndSends, encodeSends } from "./binary.js";
 import { checkText } from "./check.js";
 import { Inspected, type Received } from "./delivery.js";
 import type { Fields, Head, Response } from "./link.js";
@@ -43,11 +44,17 @@ export interface Poll extends Terms {
   /** It asks for leases that end soon unless they are renewed. */
   brief?: boolean;
   perGroup?: number;
+  /** They are stored first, in the same commit. */
+  acks?: Settle[];
 }
 
 /** The response to a receive. */
 export interface Grant {
   items: Received[];
+  /** The batch that has the items. */
+  body: Buffer;
+  /** The acks of its request are stored. */
+  settled: boolean;
   /** When the lease of each item ends. */
   deadlines: number[];
   /** How long the download took. */
@@ -174,31 +181,36 @@ export class Requests {
 
   ackAndSend(lease: string, to: Destination, message: Encoded): Request<Sent> {
     const { headers, body, read } = this.send(to, message);
-    const target = to.kind === "queue" ? "Spooler-Queue" : "Spooler-Topic";
     return {
       ...post(`${this.spool}/ack-and-send`, read, { repeatable: "true" }),
-      headers: { ...headers, "Spooler-Lease": lease, [target]: segment(to.kind, to.name) },
+      headers: { ...headers, "Spooler-Lease": lease, ...targetHeader(to) },
       body,
     };
   }
 
   sendBatch(to: Destination, messages: Encoded[]): Request<Outcomes> {
     return {
-      ...post(`${this.#sendPath(to)}-batch`, (response) => readOutcomes(response, messages.length, false)),
-      ...json({ items: messages.map(({ fields, body }) => ({ payloadBase64: body.toString("base64"), ...fields })) }),
+      ...post(`${this.#sendPath(to)}-batch`, (response) => readAllSent(response, messages.length, false)),
+      headers: { "Content-Type": CONTENT_TYPE },
+      body: encodeSends(messages),
       idempotent: messages.every((message) => message.keyed),
     };
   }
 
-  /** Returns a plain send that reads like a batch of one. It is smaller, because it needs no base64. */
-  sendItem(to: Destination, message: Encoded): Request<Outcomes> {
-    const send = this.send(to, message);
-    return { ...send, read: (response) => [{ id: send.read(response).id, status: response.status }] };
+  ackAndSendBatch(leases: string[], to: Destination, messages: Encoded[]): Request<Outcomes> {
+    const read = (response: Response) => readAllSent(response, messages.length, true);
+    return {
+      ...post(`${this.spool}/ack-and-send-batch`, read, { repeatable: "true" }),
+      headers: { "Content-Type": CONTENT_TYPE, ...targetHeader(to) },
+      body: encodeAckAndSends(leases, messages),
+      ofLeases: true,
+    };
   }
 
   /** Always receives a batch, because headers cannot carry large attributes. */
   receive(poll: Poll): Request<Grant> {
-    const { queue, key, count, ahead, waitMs, leaseMs, perGroup } = poll;
+    const { queue, key, count, ahead, waitMs, leaseMs, perGroup, acks } = poll;
+    const settlements = acks && this.settleBatch(acks);
     const query = {
       max: count,
       waitSeconds: wholeSeconds(waitMs),
@@ -208,7 +220,9 @@ export class Requests {
     };
     const request = {
       ...post(`${this.queue(queue)}/recv-batch`, readGrant, query),
-      headers: { "Spoolraft-Ahead": ahead || undefined },
+      headers: { Accept: ACCEPT, "Spoolraft-Ahead": ahead || undefined, ...settlements?.headers },
+      body: settlements?.body,
+      ofLeases: true,
       wait: 1000 * (query.waitSeconds ?? 0),
       finalKind: "rate_limited",
     };
@@ -218,7 +232,11 @@ export class Requests {
   /** Repeats a receive without waiting, and without its payloads. */
   leasesOf(poll: Poll): Request<Grant> {
     const query = { max: 1, waitSeconds: 0, receiveKey: poll.key, leasesOnly: "true" };
-    const request = { ...post(`${this.queue(poll.queue)}/recv-batch`, readGrant, query), finalKind: "rate_limited" };
+    const request = {
+      ...post(`${this.queue(poll.queue)}/recv-batch`, readGrant, query),
+      headers: { Accept: ACCEPT },
+      finalKind: "rate_limited",
+    };
     return preferring(request, leasePreferences(poll));
   }
 
@@ -241,7 +259,7 @@ export class Requests {
       reason: reason ? truncate(reason) : undefined,
     }));
     const read = (response: Response) => readOutcomes(response, items.length, true);
-    return { ...post(`${this.spool}/settle-batch`, read, { repeatable: "true" }), ...json({ items }) };
+    return { ...post(`${this.spool}/settle-batch`, read, { repeatable: "true" }), ...json({ items }), ofLeases: true };
   };
 
   /** The result is the lease's new deadline. */
@@ -286,6 +304,10 @@ function preferring<T>(request: Request<T>, preferences: Preferences): Request<T
   return { ...request, headers: { ...request.headers, Prefer: wanted.join(", ") || undefined } };
 }
 
+function targetHeader({ kind, name }: Destination): Fields {
+  return { [kind === "queue" ? "Spooler-Queue" : "Spooler-Topic"]: segment(kind, name) };
+}
+
 function post<T>(path: string, read: Request<T>["read"], query?: Fields): Request<T> {
   return { method: "POST", path, read, query, idempotent: true };
 }
@@ -316,8 +338,8 @@ function readInspected<T>({ headers, body }: Response): Inspected<T> {
     id,
     lease: "",
     retries: Number(headers["spooler-message-retries"]),
-    payloadBase64: body.toString("base64"),
-    createdAt: headers["spooler-message-created-at"],
+    body,
+    createdAtMs: Date.parse(headers["spooler-message-created-at"] ?? ""),
     attributes: JSON.parse(headers["spooler-attributes"] ?? "{}"),
     group: headers["spooler-group"],
     tenant: headers["spooler-tenant"],
@@ -328,7 +350,7 @@ function readInspected<T>({ headers, body }: Response): Inspected<T> {
     traceparent: headers.traceparent,
     stableId: headers["spooler-stable-id"],
     firstId: headers["spooler-first-id"],
-    firstCreatedAt: headers["spooler-first-created-at"],
+    firstCreatedAtMs: Date.parse(headers["spooler-first-created-at"] ?? ""),
     priority: Number(headers["spooler-priority"] ?? 0),
     state: headers["spooler-message-state"] as MessageState,
     visibleAt: headers["spooler-message-visible-at"],
@@ -341,8 +363,18 @@ function readOutcomes(response: Response, count: number, receipt: boolean): Outc
   assert.equal(items.length, count);
   return items.map((item) => {
     if (item.status >= 200 && item.status < 300) return item;
-    return Object.assign(Failure.of(item.status, item, 1000 * (item.retryAfterSeconds ?? 0), true), { receipt });
+    return failedItem(item.status, item, receipt);
   });
+}
+
+function readAllSent({ body }: Response, count: number, receipt: boolean): Outcomes {
+  const outcomes = decodeOutcomes(body);
+  assert.equal(outcomes.length, count);
+  return outcomes.map((outcome) => (outcome.error ? failedItem(outcome.status, outcome.error, receipt) : outcome));
+}
+
+function failedItem(status: number, error: ErrorBody & { retryAfterSeconds?: number }, receipt: boolean): Failure {
+  return Object.assign(Failure.of(status, error, 1000 * (error.retryAfterSeconds ?? 0), true), { receipt });
 }
 
 /** The remaining time is that of the first lease with an end. The others differ from it as their ends do. */
@@ -361,15 +393,14 @@ function readRenewals(response: Response, count: number): Outcomes {
 
 function readGrant(response: Response): Grant {
   const took = now() - response.began;
-  const items: Received[] = response.status === 204 ? [] : JSON.parse(response.body.toString()).items;
-  assert(
-    items.every((item) => item.lease),
-    "A lease is missing.",
-  );
-  const deadlines = items.map((item) => leaseDeadline(response, item.leaseExpiresAt));
+  const { status, body } = response;
+  const items = status === 204 ? [] : decodeDeliveries(body);
+  const deadline = response.began + leaseRemaining(response);
+  const deadlines = items.map((item) => (item.leaseExpires ? deadline : Infinity));
+  const settled = response.headers["spoolraft-settled"] === "true";
   const queueBackoff = response.headers["spooler-retry-backoff"] === "true";
   const aloneMs = Number(response.headers["spoolraft-alone-ms"] ?? 0);
-  return { items, deadlines, took, queueBackoff, aloneMs };
+  return { items, body, settled, deadlines, took, queueBackoff, aloneMs };
 }
 
 /** Uses only the server's clock, because the client's may differ. */

@@ -20,6 +20,8 @@ export interface Request<T> extends Exchange {
   finalKind?: string;
   /** It is a send or a publish, whose call is named. */
   stores?: boolean;
+  /** It is a receive, or a batch that ends leases. Its body does not make it wait behind sends. */
+  ofLeases?: boolean;
 }
 
 const TICKET_HEADER = "spoolraft-ticket";
@@ -41,7 +43,7 @@ function failuresIn(result: unknown): Failure[] {
 
 /** Sends requests to the nodes of one cluster. */
 export class Transport {
-  /** It counts the bytes of payloads, which base64 enlarges by a third. */
+  /** It counts the bytes of payloads. */
   readonly batchBytes = new BatchLimit({ least: LARGE_BODY, first: 256 << 10, most: 4 << 20, target: 5000 });
   /** It is half the weight of the smallest batch that a proxy has refused. */
   proxyLimit = Infinity;
@@ -108,11 +110,11 @@ export class Transport {
   }
 
   /**
-   * Makes one attempt, for the messages at `positions` if it is part of a call. Receives, single settlements and
+   * Makes one attempt, for the messages at `positions` if it is part of a call. Single settlements and
    * renewals have no body, so they never wait behind sends.
    */
   async attempt<T>(request: Request<T>, pace: Pace, send?: SendCall, positions?: number[]): Promise<T | Failure> {
-    if (!request.body) return this.#attempt(request, pace);
+    if (!request.body || request.ofLeases) return this.#attempt(request, pace);
     if (await this.#turns.take(pace)) {
       const result = send ? this.#attemptInCall(request, pace, send, positions) : this.#attempt(request, pace);
       return result.finally(() => this.#turns.pass());

@@ -8,6 +8,7 @@ import { Gate } from "../dist/worker/gate.js";
 import { forward, routeOf, scripted, startWorker, until, withQueue } from "./rig.mjs";
 
 const isUnguard = (request) => routeOf(request) === "renew" && !request.headers.prefer;
+const carriesAck = (request) => routeOf(request) === "ack" || request.body.includes('"ack"');
 
 /**
  * Returns a spool with a second queue, "suspects", whose messages a proxy calls guarded. `intercept` sees each request
@@ -100,7 +101,7 @@ describe("the gate", { concurrency: true }, () => {
       const seen = {};
       const spool = await withSuspects(t, async (request) => {
         if (isUnguard(request)) seen.atUnguard = [...spool.started];
-        const settlesSuspect = routeOf(request) === "ack" && spool.started.at(-1) === "suspect";
+        const settlesSuspect = carriesAck(request) && spool.started.at(-1) === "suspect";
         if (!settlesSuspect) return;
         await spool.hold("q", "latest");
         seen.atAck = [...spool.started];

@@ -5,9 +5,19 @@ import { once } from "node:events";
 import { describe, test } from "node:test";
 import { setImmediate, setTimeout } from "node:timers/promises";
 import { Worker } from "spoolraft";
-import { forward, scripted, seeded, startBlocking, until, withQueue } from "./rig.mjs";
+import { decodeDeliveries } from "../dist/binary.js";
+import { forward, itemsOf, scripted, seeded, startBlocking, until, withQueue } from "./rig.mjs";
 
 const numbered = (length) => Array.from({ length }, (_, i) => ({ payload: String(i) }));
+
+/** Replaces the payload of a batch's first item, which must be short enough for a length of one byte. */
+function withFirstPayload(batch, payload, text) {
+  const [item] = itemsOf(batch);
+  const start = item.byteOffset - batch.byteOffset;
+  const replaced = Buffer.concat([item.subarray(0, -payload.length), Buffer.from(text)]);
+  const parts = [batch.subarray(0, start - 1), Buffer.of(replaced.length), replaced];
+  return Buffer.concat([...parts, batch.subarray(start + item.length)]);
+}
 
 /**
  * Returns a spool with a backlog, and a proxy for its worker, which records the `leases` and the `mostAhead` that was
@@ -23,15 +33,13 @@ async function backlog(t, length, odd) {
     const { status, headers, body } = await forward(spool, request);
     const isGrant = request.url.includes("recv-batch") && status === 200;
     if (!isGrant) return response.writeHead(status, headers).end(body);
-    const { items } = JSON.parse(body);
+    const items = decodeDeliveries(body);
     seen.leases.push(...items.map(({ lease }) => lease));
     seen.mostAhead = Math.max(seen.mostAhead, request.headers["spoolraft-ahead"] ?? 0);
-    if (unplaced && items.length >= 8) {
-      items[0].payload = unplaced;
-      unplaced = undefined;
-    }
+    const batch = unplaced && items.length >= 8 ? withFirstPayload(body, items[0].body, unplaced) : body;
+    if (batch !== body) unplaced = undefined;
     delete headers["content-length"];
-    response.writeHead(status, headers).end(JSON.stringify({ items }));
+    response.writeHead(status, headers).end(batch);
   });
   return { ...spool, seen, proxied: spool.connect(url), env: { ...spool.env, SPOOLER_API: url } };
 }

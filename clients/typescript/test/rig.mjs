@@ -82,6 +82,17 @@ export function startWorker(t, client, queue, handler, options) {
   return Object.assign(worker, { errors });
 }
 
+/** Splits a binary batch into its items. */
+export function itemsOf(batch) {
+  let at = 2;
+  const number = () => (batch[at] < 0x80 ? batch[at++] : batch[at++] - 0x80 + 0x80 * number());
+  return Array.from({ length: number() }, () => {
+    const length = number();
+    at += length;
+    return batch.subarray(at - length, at);
+  });
+}
+
 /** Returns the last part of a request's path, such as "renew". */
 export function routeOf({ url }) {
   return url.split("?")[0].split("/").at(-1);

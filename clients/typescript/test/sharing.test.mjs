@@ -5,7 +5,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import http from "node:http";
 import { test } from "node:test";
-import { forward, proxy, scripted, seeded, until, withQueue } from "./rig.mjs";
+import { forward, itemsOf, proxy, scripted, seeded, until, withQueue } from "./rig.mjs";
 
 /** Returns a client whose sends pass through `meddle`, which gets their number and may respond in the node's place. */
 async function proxied(t, spool, meddle = () => {}, options = {}) {
@@ -259,26 +259,20 @@ test("a burst is split by its messages and its bytes", async (t) => {
   const { client, sends } = await proxied(t, await withQueue(t));
   const burst = async (length, bytes) => {
     await Promise.all(Array.from({ length }, () => client.send("q", "x".repeat(bytes))));
-    const counts = sends.splice(0).map(({ body }) => JSON.parse(body).items.length);
+    const counts = sends.splice(0).map(({ body }) => itemsOf(body).length);
     return counts.sort((a, b) => a - b);
   };
   assert.deepEqual(await burst(1002, 1), [2, 1000]);
   assert.deepEqual(await burst(18, 16 << 10), [2, 16]);
 });
 
-test("publishes, large messages and messages of a sampled trace go alone", async (t) => {
+test("large messages and messages of a sampled trace go alone", async (t) => {
   const spool = await withQueue(t);
-  await spool.client.createTopic("t");
-  await spool.client.subscribe("t", "q");
   const { client, routes } = await proxied(t, spool);
   const traceparent = `00-${"a".repeat(32)}-${"b".repeat(16)}-01`;
-  const each = () => [
-    client.publish("t", "a"),
-    client.send("q", "x".repeat(17 << 10)),
-    client.send("q", "a", { traceparent }),
-  ];
+  const each = () => [client.send("q", "x".repeat(65 << 10)), client.send("q", "a", { traceparent })];
   await Promise.all([...each(), ...each()]);
-  assert.deepEqual(routes().sort(), ["publish", "publish", "send", "send", "send", "send"]);
+  assert.deepEqual(routes().sort(), ["send", "send", "send", "send"]);
 });
 
 test("with an instrumented HTTP layer, each message gets the trace of its own caller", async (t) => {

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { Duplex } from "node:stream";
 import { test } from "node:test";
 import { createServer } from "node:tls";
-import { block, connect, scripted, stored, until } from "./rig.mjs";
+import { block, connect, itemsOf, scripted, stored, until } from "./rig.mjs";
 
 const keyed = { dedupKey: "k" };
 const healthy = (t) => scripted(t, (_, response) => stored(response));
@@ -136,7 +136,11 @@ test("a batch repeats only the items that are safe to repeat, at the next node",
   const items =
     (...statuses) =>
     (_, response) =>
-      response.end(JSON.stringify({ items: statuses.map((status) => ({ status, id: "1-1", message: "" })) }));
+      response.end(Buffer.from([1, 3, statuses.length, ...statuses.flatMap(outcome)]));
+  const outcome = (status) => {
+    const rest = status < 300 ? [1, 1, 1] : [8, 0, 0, 0];
+    return [rest.length + 2, (status & 0x7f) | 0x80, status >> 7, ...rest];
+  };
   const [first, second] = [await scripted(t, items(201, 500, 500, 503)), await scripted(t, items(200, 201))];
   const messages = [{ payload: "a" }, { payload: "b" }, { payload: "c", ...keyed }, { payload: "d" }];
   const { results } = await connect([first.url, second.url])
@@ -147,7 +151,7 @@ test("a batch repeats only the items that are safe to repeat, at the next node",
     [false, "OutcomeUnknownError", true, false],
   );
   assert.deepEqual(
-    JSON.parse(second.requests[0].body).items.map((item) => atob(item.payloadBase64)),
+    itemsOf(second.requests[0].body).map((item) => item.toString().at(-1)),
     ["c", "d"],
   );
 });

@@ -6,7 +6,7 @@ import { requestError, SpoolraftError } from "../errors.js";
 import { BatchLimit } from "../link.js";
 import { Receive } from "../receive.js";
 import { Lease, Renewer } from "../renewer.js";
-import { type Grant, Requests } from "../requests.js";
+import { type Grant, type Poll, Requests, type Settle } from "../requests.js";
 import {
   ERROR_PAUSE,
   FAILOVER_AFTER,
@@ -68,6 +68,8 @@ interface Job {
   cancelled?: CancelReason;
 }
 
+type Size = Pick<Poll, "count" | "ahead" | "waitMs" | "acks">;
+
 /** Reports whether the handler was called for a job that has a verdict. */
 function hasStarted({ offer, index }: Job): boolean {
   return Atomics.load(offer.stages, index) !== Stage.withdrawn;
@@ -87,6 +89,8 @@ export class Engine {
   readonly #batch = new BatchLimit({ least: 1, first: 1, most: MAX_ITEMS, target: 1000 });
   /** The jobs that have no verdict yet. */
   readonly #jobs = new Map<number, Job>();
+  /** The receives under whose keys an attempt without a response may lease messages. */
+  readonly #inDoubt: Receive[] = [];
   #nextJob = 0;
   /** How many jobs have a slot or wait for one. */
   #occupying = 0;
@@ -111,7 +115,7 @@ export class Engine {
     this.#transport = new Transport(plan.config);
     this.#requests = new Requests(plan.config.spool);
     this.#renewer = new Renewer(this.#transport, this.#requests, { leaseMs: plan.leaseMs, guard: true });
-    this.#settler = new Settler(this.#transport, this.#requests);
+    this.#settler = new Settler(this.#transport, this.#requests, (acks) => this.#refill(acks));
     this.#prefetch = new Prefetch(plan.concurrency, plan.prefetch);
   }
 
@@ -126,6 +130,7 @@ export class Engine {
       this.#post({ type: "fatal", error: pack(error) });
     }
     while (this.#renewer.leases.size > 0) await this.#change();
+    await this.#abandon(); // A refill may have outlasted the polls.
     clearInterval(watch);
     this.#renewer.closed = true;
     this.#transport.close();
@@ -139,12 +144,19 @@ export class Engine {
 
   /** The size of the next receive. A handler is idle only if no message waits for one. */
   get #demand(): { count: number; ahead: number } {
-    const idle = this.plan.concurrency - this.#occupying;
-    return this.#prefetch.demand(idle, this.#renewer.leases.size, this.#batch.size);
+    return this.#prefetch.demand(this.#idle, this.#renewer.leases.size, this.#batch.size);
+  }
+
+  get #idle(): number {
+    return this.plan.concurrency - this.#occupying;
+  }
+
+  get #takesWork(): boolean {
+    return !this.#stopping && !this.#paused && !this.#stalled;
   }
 
   get #wantsMessages(): boolean {
-    return !this.#stopping && !this.#paused && !this.#stalled && this.#demand.count > 0;
+    return this.#takesWork && this.#demand.count > 0;
   }
 
   get #paused(): boolean {
@@ -182,8 +194,8 @@ export class Engine {
     return sleepUntil(() => Math.min(end, this.#stoppedAt));
   }
 
-  #post(message: FromEngine): void {
-    this.port.postMessage(message);
+  #post(message: FromEngine, transfer: ArrayBuffer[] = []): void {
+    this.port.postMessage(message, transfer);
   }
 
   #warn(text: string, cause?: SpoolraftError): void {
@@ -211,24 +223,39 @@ export class Engine {
     }
   }
 
-  /** Polls with one receive key, until it gets messages or the key is spent. */
-  async #receive(): Promise<void> {
+  #newReceive(): Receive {
     const { queue, leaseMs } = this.plan;
-    const poll = { queue, key: randomUUID(), count: 0, waitMs: POLL_WAIT, leaseMs, guard: true, brief: false };
-    const receive = new Receive(this.#transport, this.#requests, poll);
+    const poll = { queue, key: randomUUID(), count: 0, waitMs: 0, leaseMs, guard: true };
+    return new Receive(this.#transport, this.#requests, poll);
+  }
+
+  /** Makes a receive with its retries, and offers its messages. A key stays in doubt until it brings some or is spent. */
+  async #poll(receive: Receive, size: Size, pace: Pace): Promise<Grant | SpoolraftError> {
+    const brief = this.#prefetch.fast && this.plan.leaseMs === undefined;
+    Object.assign(receive.poll, { acks: undefined, brief }, size);
+    const elapsed = stopwatch();
+    const result = await receive.call(pace).catch(requestError);
+    const failed = result instanceof SpoolraftError;
+    const isUsed = failed ? result.kind === "receive_key_spent" : result.items.length > 0;
+    if (receive.inDoubt && !isUsed) this.#inDoubt.push(receive);
+    if (failed) return result;
+    this.#hasReceived = true;
+    if (isUsed) this.#offer(result, await this.#keep(result, elapsed(), brief), size.count);
+    return result;
+  }
+
+  /** Polls until it gets messages, or a key is spent. */
+  async #receive(): Promise<void> {
     let failed: Pace | undefined;
     let rejections = 0;
-    while (this.#wantsMessages) {
-      Object.assign(poll, this.#demand);
-      poll.brief = this.#prefetch.fast && leaseMs === undefined;
+    // A receive without a wait goes to the leader.
+    for (let waitMs = this.#prefetch.hasSurplus ? 0 : POLL_WAIT; this.#wantsMessages; waitMs = POLL_WAIT) {
       const pace = this.#receivePace(failed);
-      const elapsed = stopwatch();
-      const result = await receive.call(pace).catch(requestError);
+      const receive = this.#inDoubt.shift() ?? this.#newReceive();
+      const result = await this.#poll(receive, { ...this.#demand, waitMs }, pace);
       rejections = result instanceof SpoolraftError && mayBeFromGateway(result) ? rejections + 1 : 0;
       if (!(result instanceof SpoolraftError)) {
-        this.#hasReceived = true;
-        if (result.items.length > 0)
-          return this.#offer(result, await this.#keep(result, elapsed(), poll.brief), poll.count);
+        if (result.items.length > 0) return;
         failed = undefined;
         continue;
       }
@@ -246,7 +273,24 @@ export class Engine {
         await this.#sleep(ERROR_PAUSE);
       }
     }
-    const error = await receive.abandon(SETTLE_GRACE + FAILOVER_AFTER);
+    await this.#abandon();
+  }
+
+  /** Makes one attempt to store acks and to receive for their slots, unless messages come ahead. */
+  async #refill(acks: Settle[]): Promise<boolean> {
+    if (!this.#takesWork || this.#prefetch.hasSurplus) return false;
+    const idle = Math.min(acks.length, this.#idle);
+    const demand = this.#prefetch.demand(idle, this.#renewer.leases.size - acks.length, this.#batch.size);
+    if (demand.count <= 0) return false;
+    const pace = this.#transport.pace({ lastStart: () => 0, firstTimeout: FAILOVER_AFTER });
+    const result = await this.#poll(this.#newReceive(), { ...demand, waitMs: 0, acks }, pace);
+    return !(result instanceof SpoolraftError) && result.settled; // The next poll reports the cause of a failure.
+  }
+
+  /** Releases whatever the attempts without a response have leased. */
+  async #abandon(): Promise<void> {
+    const abandoned = this.#inDoubt.splice(0).map((receive) => receive.abandon(SETTLE_GRACE + FAILOVER_AFTER));
+    const error = (await Promise.all(abandoned)).find(Boolean);
     if (error) this.#warn("Messages may stay leased until their leases expire", error);
   }
 
@@ -274,21 +318,24 @@ export class Engine {
     return leases;
   }
 
-  /** The first `count` messages are for handlers that are idle. */
-  #offer({ items, took, queueBackoff, aloneMs }: Grant, leases: Lease[], count: number): void {
+  /** The first `count` messages are for handlers that are idle, unless another receive has taken those. */
+  #offer({ items, body, took, queueBackoff, aloneMs }: Grant, leases: Lease[], count: number): void {
     this.#batch.fit(items.length, took);
     this.#prefetch.noteResponse(items.length, count);
+    const atOnce = Math.min(count, this.#idle);
     this.#occupying += items.length;
     const board = newBoard(items.length);
     const offer = { ...board, at: now(), queueBackoff, aloneMs };
     const firstJob = this.#nextJob;
     for (const [index, { id, retries }] of items.entries()) {
-      const prefetched = index >= count;
+      const prefetched = index >= atOnce;
       const job = { number: this.#nextJob++, id, retries, lease: leases[index], index, prefetched, offer };
       this.#jobs.set(job.number, job);
       this.#inspect(job, offer.at);
     }
-    this.#post({ type: "offer", firstJob, items, board, aloneMs });
+    const isPooled = body.length < body.buffer.byteLength;
+    const batch = (isPooled ? new Uint8Array(body) : body).buffer as ArrayBuffer;
+    this.#post({ type: "offer", firstJob, batch, board, aloneMs }, [batch]);
   }
 
   async #renewAs(number: number, counts: boolean): Promise<void> {

@@ -27,6 +27,10 @@ export class Prefetch {
     return this.#usual !== undefined && this.#usual < FAST_BELOW;
   }
 
+  get hasSurplus(): boolean {
+    return this.#surplus > 0;
+  }
+
   noteJob(took: number): void {
     const before = this.#usual ?? took;
     this.#usual = before + WEIGHT * (took - before);

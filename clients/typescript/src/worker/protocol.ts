@@ -71,7 +71,6 @@ export function newBoard(jobs: number): Board {
 }
 
 export interface Offer {
-  type: "offer";
   firstJob: number;
   items: Received[];
   board: Board;
@@ -80,7 +79,8 @@ export interface Offer {
 }
 
 export type FromEngine =
-  | Offer
+  /** Decoding the batch again is quicker than cloning its items. */
+  | ({ type: "offer"; batch: ArrayBuffer } & Omit<Offer, "items">)
   /** A job that had a turn or did not succeed has been settled, which frees its slot and its place at the gate. */
   | { type: "settled"; job: number }
   | { type: "renewed"; job: number; counts: boolean }

@@ -20,12 +20,14 @@ export class Settler {
   readonly #sharer = new Sharer<Attempt, Failure | undefined>({
     maxRequests: MAX_REQUESTS,
     fitting: (waiting) => Math.min(waiting.length, MAX_ITEMS),
-    request: (members) => this.#request(members),
+    request: (members) => this.#refillOrRequest(members),
   });
 
   constructor(
     private readonly transport: Transport,
     private readonly requests: Requests,
+    /** It may store acks together with a receive for their slots, and reports whether it has. */
+    private readonly refill: (acks: Settle[]) => Promise<boolean>,
   ) {}
 
   /** Returns the error on which it gives up. */
@@ -42,6 +44,13 @@ export class Settler {
       const awaitsGateway = mayBeFromGateway(error) && pace.attempts <= GATEWAY_ERRORS;
       if (!(isTemporary(error) || awaitsGateway) || !(await pace.next(failure))) return error;
     }
+  }
+
+  async #refillOrRequest(members: Member<Attempt, Failure | undefined>[]): Promise<void> {
+    const areNewAcks = members.every(({ value }) => value.pace.attempts === 1 && value.settle.op === "ack");
+    const stored = areNewAcks && (await this.refill(members.map(({ value }) => value.settle)));
+    if (!stored) return this.#request(members);
+    for (const { resolve } of members) resolve(undefined);
   }
 
   async #request(members: Member<Attempt, Failure | undefined>[]): Promise<void> {

@@ -1,6 +1,7 @@
 import { types } from "node:util";
 import { MessageChannel, type MessagePort } from "node:worker_threads";
 import type { AnyPayloads, CallOptions, Name } from "../admin.js";
+import { decodeDeliveries } from "../binary.js";
 import { checkMs, checkOptions, checkText } from "../check.js";
 import type { Client } from "../client.js";
 import { type CancelReason, Delivery } from "../delivery.js";
@@ -168,11 +169,7 @@ export class Worker<P extends object = AnyPayloads, Q extends Name<P> = Name<P>>
   #onMessage(message: FromEngine): void {
     switch (message.type) {
       case "offer":
-        if (message.aloneMs > 0) {
-          const text = `Other jobs wait up to ${message.aloneMs / 1000} s while message ${message.items[0].id} has its last attempt.`;
-          log("info", this.#plan.queue, text);
-        }
-        this.#slots?.add(message);
+        this.#accept({ ...message, items: decodeDeliveries(Buffer.from(message.batch)) });
         break;
       case "settled":
         this.#admission.endTurn(message.job);
@@ -196,6 +193,14 @@ export class Worker<P extends object = AnyPayloads, Q extends Name<P> = Name<P>>
       case "fatal":
         this.#fail(unpack(message.error));
     }
+  }
+
+  #accept(offer: Offer): void {
+    if (offer.aloneMs > 0) {
+      const text = `Other jobs wait up to ${offer.aloneMs / 1000} s while message ${offer.items[0].id} has its last attempt.`;
+      log("info", this.#plan.queue, text);
+    }
+    this.#slots?.add(offer);
   }
 
   async #start({ firstJob, items, board }: Offer, index: number): Promise<void> {

@@ -35,6 +35,7 @@ measure() {
     build_drivers
     compare "$ours,nats" -rows "${ROWS:-more/*}" -warmup 400ms -duration 1s
     ;;
+  django) test/compare/django/run.sh "$out/spoolraft" ;;
   bulk) compare "$ours,$others" -rows neighbor -rounds 2 -chart "$out/throughput.svg" ;;
   latency) compare "$ours,$others" -rows jobs -duration 5s ;;
   singles) compare "$ours,nats" -rows loopback,lazy -warmup 400ms -duration 2s ;;
@@ -62,6 +63,6 @@ measure() {
   esac
 }
 
-for section in ${SECTIONS:-clients more-clients bulk latency singles failover restarts}; do
+for section in ${SECTIONS:-clients more-clients django bulk latency singles failover restarts}; do
   measure "$section" | tee "$out/$section.txt"
 done

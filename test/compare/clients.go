@@ -58,6 +58,13 @@ func clientRows() []row {
 	keyless.task.Keyless = true
 	ordered := worker(empty, 16, 3000)
 	ordered.ordered = true
+	publishers := senders(loopback, smallPayload, 64)
+	publishers.task.Role = load.Publish
+	slow := load.Task{Role: load.Work, PauseMs: 5}
+	withTenants := func(t trial) trial {
+		t.tenants = 100
+		return t
+	}
 	largeJobs := trial{Setting: roomy, size: large, clients: 16, task: empty, backlog: 3000}
 	loneJobs := trial{size: smallPayload, clients: 16, task: load.Task{Role: load.Time, PauseMs: 10}}
 	return slices.Concat(
@@ -68,13 +75,17 @@ func clientRows() []row {
 			goLibrary.row("main/journal", "A lone send on ext4 with a journal", senders(system.Setting{Journal: true}, smallPayload, 1)),
 			goLibrary.row("main/recv", "`recv --ack` into a file", worker(load.Task{Role: load.Print}, 1, 25_000)),
 			goLibrary.row("main/url", "`work --url` with 16 slots", worker(load.Task{Role: load.Post}, 16, 25_000)),
-			goLibrary.row("main/group", "One busy ordered group", ordered),
+			goLibrary.row("main/tenants", "A worker with 100 tenants", withTenants(worker(empty, 16, 25_000))),
+			goLibrary.row("main/tenants5ms", "A 5 ms handler with 100 tenants", withTenants(worker(slow, 16, 10_000))),
 			goLibrary.row("more/keyless", "64 concurrent sends without keys", keyless),
 		},
+		inEachLibrary("main/publish", "64 concurrent publishes to three queues", publishers),
+		inEachLibrary("main/pass", "Ack-and-send in 16 slots", worker(load.Task{Role: load.Pass}, 16, 25_000)),
+		inEachLibrary("main/group", "One busy ordered group", ordered),
+		inEachLibrary("main/work64k", "Jobs of 64 KiB in 16 slots", largeJobs),
 		inEachLibrary("more/latency", "Milliseconds until a lone job starts (less is better)", loneJobs),
-		inEachLibrary("more/5ms", "A 5 ms handler in 16 slots", worker(load.Task{Role: load.Work, PauseMs: 5}, 16, 10_000)),
+		inEachLibrary("more/5ms", "A 5 ms handler in 16 slots", worker(slow, 16, 10_000)),
 		inEachLibrary("more/send64k", "64 concurrent sends of 64 KiB", senders(roomy, large, 64)),
-		inEachLibrary("more/work64k", "Jobs of 64 KiB in 16 slots", largeJobs),
 	)
 }
 
@@ -85,7 +96,7 @@ func (r *report) clientTable(w io.Writer) {
 	for _, s := range r.systems[1:] {
 		headings = append(headings, s.Name, first+" ÷ "+s.Name)
 	}
-	headings = append(headings, "Rounds")
+	headings = append(headings, "Requests per message", "Log entries per message", "Rounds")
 	var lines strings.Builder
 	for _, t := range r.trials {
 		ours := series{t, first}
@@ -101,6 +112,9 @@ func (r *report) clientTable(w io.Writer) {
 			theirs := series{t, s.Name}
 			cells = append(cells, spread(format, r.each(theirs, figure)), r.ratio(ours, theirs, figure))
 		}
+		requests := r.each(ours, func(s sample) float64 { return s.traffic.Requests })
+		entries := r.each(ours, func(s sample) float64 { return s.traffic.Entries })
+		cells = append(cells, fmt.Sprintf("%.3f", median(requests)), fmt.Sprintf("%.3f", median(entries)))
 		fmt.Fprintf(&lines, "| %s | %d |\n", strings.Join(cells, " | "), len(r.rounds[ours]))
 	}
 	if lines.Len() > 0 {

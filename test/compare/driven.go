@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -17,6 +18,7 @@ import (
 
 const (
 	driverTimeout     = 30 * time.Second // for a driver's first message
+	subscribers       = 3                // of a topic
 	backlogFillers    = 4
 	backlogBatchBytes = 256_000
 )
@@ -28,16 +30,19 @@ func (m *measurement) runDriven(ctx context.Context) (sample, error) {
 	for backlog := max(m.backlog, m.lastBacklog); ; backlog *= 2 {
 		result, err := m.drive(ctx, backlog)
 		if !errors.Is(err, errBacklogRanOut) {
-			return sample{Result: result, backlog: backlog}, err
+			return result, err
 		}
 	}
 }
 
 // drive starts the driver on a new queue with a backlog, which may be 0, and measures it.
-func (m *measurement) drive(ctx context.Context, backlog int) (result load.Result, err error) {
-	q := system.Queue{Name: fmt.Sprint(m.name, "-", len(m.queues)), Operation: system.Consume, Ordered: m.ordered}
-	if m.task.Role == load.Send {
+func (m *measurement) drive(ctx context.Context, backlog int) (result sample, err error) {
+	q := system.Queue{Name: fmt.Sprint(m.name, "-", len(m.queues)), Operation: system.Consume, Ordered: m.ordered, Tenants: m.tenants}
+	if m.task.Role == load.Send || m.task.Role == load.Publish {
 		q.Operation = system.Send
+	}
+	if m.task.Role == load.Publish {
+		q.Subscribers = subscribers
 	}
 	m.queues = append(m.queues, q)
 	leader, err := m.cluster.Create(ctx, q)
@@ -57,10 +62,23 @@ func (m *measurement) drive(ctx context.Context, backlog int) (result load.Resul
 	task.Queue = q.Name
 	task.Concurrency = m.clients
 	task.Size = m.size
+	task.Ordered = m.ordered
+	if task.Role == load.Pass {
+		next := system.Queue{Name: q.Name + "-next", Operation: system.Send}
+		m.queues = append(m.queues, next)
+		task.Next = next.Name
+		if _, err := m.cluster.Create(ctx, next); err != nil {
+			return result, err
+		}
+	}
 	if task.Role == load.Post {
 		service := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { _, _ = io.Copy(io.Discard, r.Body) }))
 		defer service.Close()
 		task.URL = service.URL
+	}
+	before, err := m.traffic()
+	if err != nil {
+		return result, err
 	}
 	driver, err := m.site.StartDriver(cluster.Command(m.language, task, follower))
 	if err != nil {
@@ -68,9 +86,18 @@ func (m *measurement) drive(ctx context.Context, backlog int) (result load.Resul
 	}
 	defer driver.Stop()
 	if task.Role == load.Time {
-		return m.readLatencies(ctx, driver)
+		result.Result, err = m.readLatencies(ctx, driver)
+		return result, err
 	}
-	return m.countMessages(ctx, driver, count, backlog)
+	return m.countMessages(ctx, driver, count, backlog, before)
+}
+
+// traffic returns zero for a system that does not report it.
+func (m *measurement) traffic() (system.Traffic, error) {
+	if metered, ok := m.cluster.(system.Metered); ok {
+		return metered.Traffic()
+	}
+	return system.Traffic{}, nil
 }
 
 // storeBacklog sends messages through a node. Even without any, it waits until that node can reach the queue.
@@ -85,18 +112,25 @@ func (m *measurement) storeBacklog(ctx context.Context, q system.Queue, messages
 	return load.Run(ctx, plan, fillers).Failure
 }
 
-// countMessages measures how fast the number of messages in the driver's queue changes.
-func (m *measurement) countMessages(ctx context.Context, driver *system.Driver, count func() (int, error), backlog int) (load.Result, error) {
+// countMessages measures how fast the number of messages in the driver's queue changes. It also divides the traffic
+// since the driver's start by all of its messages.
+func (m *measurement) countMessages(ctx context.Context, driver *system.Driver, count func() (int, error), backlog int, before system.Traffic) (sample, error) {
 	first, last, err := m.watch(ctx, driver, count)
 	if err != nil {
-		return load.Result{}, err
+		return sample{}, err
 	}
 	if last.value < backlog/10 {
-		return load.Result{}, errBacklogRanOut
+		return sample{}, errBacklogRanOut
 	}
-	messages := max(last.value-first.value, first.value-last.value)
+	driver.Stop()
+	after, err := m.traffic()
+	all := math.Abs(float64(last.value - backlog))
 	elapsed := last.at.Sub(first.at)
-	return load.Result{Duration: elapsed, PerSecond: float64(messages) / elapsed.Seconds()}, nil
+	return sample{
+		Result:  load.Result{Duration: elapsed, PerSecond: math.Abs(float64(last.value-first.value)) / elapsed.Seconds()},
+		backlog: backlog,
+		traffic: system.Traffic{Requests: (after.Requests - before.Requests) / all, Entries: (after.Entries - before.Entries) / all},
+	}, err
 }
 
 // readLatencies summarizes the latencies that the driver prints.

@@ -38,6 +38,7 @@ type sample struct {
 
 	neighbors [len(places)]load.Result // the small jobs beside a fill or a drain
 	backlog   int                      // the messages with which a driver's queue began
+	traffic   system.Traffic           // for each message of a driver
 }
 
 // cost holds the resources that the nodes used during a measurement and its warm-up.
@@ -66,6 +67,9 @@ func (s sample) String() string {
 	}
 	if s.backlog > 0 {
 		text += fmt.Sprintf(", from a backlog of %d", s.backlog)
+	}
+	if s.traffic.Requests > 0 {
+		text += fmt.Sprintf(", %.3f requests and %.3f entries each", s.traffic.Requests, s.traffic.Entries)
 	}
 	if s.closedLoop {
 		text += fmt.Sprintf(", slowest second %.2f", s.Slowest)

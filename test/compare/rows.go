@@ -59,6 +59,7 @@ type trial struct {
 	task     load.Task
 	backlog  int  // the least number of messages that a driver finds in its queue
 	ordered  bool // whether that backlog is one ordered group
+	tenants  int  // over how many tenants it is spread
 }
 
 func (t trial) runsOn(s system.System) bool {

@@ -23,7 +23,7 @@ const poolSize = 12 << 20
 // library is a client of one queue. Its methods end the program if they fail.
 type library interface {
 	send(key string, payload []byte)
-	// work acks each message after handle has returned. It never returns.
+	// work acks each message after handle has returned, and passes it on if the task says so. It never returns.
 	work(handle func(payload []byte))
 }
 
@@ -33,9 +33,9 @@ func main() {
 	queue := map[string]func(load.Task) library{"spoolraft": newSpoolraft, "nats": newNATS}[task.System](task)
 	pause := time.Duration(task.PauseMs) * time.Millisecond
 	switch task.Role {
-	case load.Send:
+	case load.Send, load.Publish:
 		sendForever(queue, task)
-	case load.Work:
+	case load.Work, load.Pass:
 		queue.work(func([]byte) { time.Sleep(pause) })
 	case load.Time:
 		timeJobs(queue, task.Size, pause)

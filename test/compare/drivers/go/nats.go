@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
@@ -28,6 +29,9 @@ func (j jetStream) work(handle func([]byte)) {
 		go func() {
 			for message := range jobs {
 				handle(message.Data())
+				if j.Role == load.Pass {
+					must(j.client.Publish(context.Background(), j.Next, message.Data(), jetstream.WithMsgID(rand.Text())))
+				}
 				check(message.Ack())
 			}
 		}()

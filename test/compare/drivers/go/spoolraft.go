@@ -20,13 +20,20 @@ func newSpoolraft(task load.Task) library {
 }
 
 func (s spoolraft) send(key string, payload []byte) {
-	must(s.client.Send(context.Background(), s.Queue, client.Message{Key: key, Payload: payload}))
+	store := s.client.Send
+	if s.Role == load.Publish {
+		store = s.client.Publish
+	}
+	must(store(context.Background(), s.Queue, client.Message{Key: key, Payload: payload}))
 }
 
 func (s spoolraft) work(handle func([]byte)) {
 	consumer := client.Consumer{Client: s.client, Queue: s.Queue, Workers: s.Concurrency}
-	consumer.Handle = func(_ context.Context, d *client.Delivery) error {
+	consumer.Handle = func(ctx context.Context, d *client.Delivery) error {
 		handle(d.Payload)
+		if s.Role == load.Pass {
+			must(s.client.AckAndSend(ctx, d.Lease, s.Next, client.Message{Payload: d.Payload}))
+		}
 		return nil
 	}
 	check(consumer.Run(context.Background()))

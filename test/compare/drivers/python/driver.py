@@ -19,9 +19,10 @@ import spoolraft
 TASK = json.loads(sys.argv[1])
 ROLE, QUEUE, SIZE, CONCURRENCY = TASK["role"], TASK["queue"], TASK["size"], TASK["concurrency"]
 PAUSE = TASK["pauseMs"] / 1000
-CALLERS = {"send": CONCURRENCY, "time": 1, "work": 0}[ROLE]
+ONLY_SENDS = ROLE in ("send", "publish")
+CALLERS = CONCURRENCY if ONLY_SENDS else int(ROLE == "time")
 PREFETCH = 500  # the default of NATS's Go client
-POOL = base64.b64encode(os.urandom(12 << 20)) if ROLE == "send" else b""
+POOL = base64.b64encode(os.urandom(12 << 20)) if ONLY_SENDS else b""
 OFFSETS = itertools.cycle(range(0, len(POOL), SIZE))
 
 
@@ -52,10 +53,16 @@ async def handle_async(payload: bytes) -> None:
 
 def run_threads() -> None:
     client = spoolraft.Client(TASK["nodes"].split(","), in_order=True)
+    store = client.publish if ROLE == "publish" else client.send
+
+    def handler(delivery: spoolraft.Delivery) -> None:
+        handle(delivery.payload)
+        if ROLE == "pass":
+            client.ack_and_send(delivery, TASK["next"], spoolraft.Message(delivery.payload))
 
     def call() -> None:
         while True:
-            client.send(QUEUE, next_payload(), dedup_key=uuid.uuid4().hex)
+            store(QUEUE, next_payload(), dedup_key=uuid.uuid4().hex)
             if PAUSE:
                 time.sleep(PAUSE)
 
@@ -66,9 +73,9 @@ def run_threads() -> None:
     threading.excepthook = fail
     for _ in range(CALLERS):
         threading.Thread(target=call, daemon=True).start()
-    if ROLE == "send":
+    if ONLY_SENDS:
         threading.Event().wait()
-    spoolraft.Worker(client, QUEUE, lambda delivery: handle(delivery.payload), concurrency=CONCURRENCY).run()
+    spoolraft.Worker(client, QUEUE, handler, concurrency=CONCURRENCY).run()
 
 
 async def run_tasks(send: Callable[[str, bytes], Awaitable[object]], work: Callable[[], Awaitable[None]]) -> None:
@@ -78,25 +85,28 @@ async def run_tasks(send: Callable[[str, bytes], Awaitable[object]], work: Calla
             if PAUSE:
                 await asyncio.sleep(PAUSE)
 
-    workers = [] if ROLE == "send" else [work()]
+    workers = [] if ONLY_SENDS else [work()]
     await asyncio.gather(*workers, *(call() for _ in range(CALLERS)))
 
 
 async def run_asyncio() -> None:
     client = spoolraft.AsyncClient(TASK["nodes"].split(","), in_order=True)
+    store = client.publish if ROLE == "publish" else client.send
 
     async def handler(delivery: spoolraft.Delivery) -> None:
         await handle_async(delivery.payload)
+        if ROLE == "pass":
+            await client.ack_and_send(delivery, TASK["next"], spoolraft.Message(delivery.payload))
 
     worker = spoolraft.Worker(client, QUEUE, handler, concurrency=CONCURRENCY)
-    await run_tasks(lambda key, payload: client.send(QUEUE, payload, dedup_key=key), worker.run_async)
+    await run_tasks(lambda key, payload: store(QUEUE, payload, dedup_key=key), worker.run_async)
 
 
 async def run_nats() -> None:
     stream = (await nats.connect(TASK["nodes"])).jetstream()
     jobs: asyncio.Queue[Msg] = asyncio.Queue(PREFETCH)
-    # A fetch waits until its batch is full, which would delay a lone job.
-    batch = 1 if ROLE == "time" else PREFETCH
+    # A fetch waits until its batch is full, which would delay a lone job or the next of a group.
+    batch = 1 if ROLE == "time" or TASK["ordered"] else PREFETCH
 
     async def fetch() -> None:
         subscription = await stream.pull_subscribe_bind("workers", QUEUE)
@@ -108,6 +118,8 @@ async def run_nats() -> None:
         while True:
             message = await jobs.get()
             await handle_async(message.data)
+            if ROLE == "pass":
+                await stream.publish(TASK["next"], message.data, headers={"Nats-Msg-Id": uuid.uuid4().hex})
             await message.ack()
 
     async def work() -> None:

@@ -13,8 +13,8 @@ import { Client, Worker } from "spoolraft";
  * @property {(handle: (text: () => string) => Promise<void>) => Promise<unknown>} work
  */
 
-/** @type {{role: string, system: string, nodes: string, queue: string, concurrency: number, size: number, pauseMs: number}} */
-const { role, system, nodes, queue, concurrency, size, pauseMs } = JSON.parse(process.argv[2]);
+/** @type {{role: string, system: string, nodes: string, queue: string, next: string, concurrency: number, size: number, pauseMs: number}} */
+const { role, system, nodes, queue, next, concurrency, size, pauseMs } = JSON.parse(process.argv[2]);
 const prefetch = 500; // the default of NATS's Go client
 
 /** @param {() => Promise<unknown>} step */
@@ -30,9 +30,17 @@ function concurrently(step) {
 /** @returns {Library} */
 function spoolraft() {
   const client = new Client({ nodes: nodes.split(","), inOrder: true });
+  const store = role === "publish" ? "publish" : "send";
   return {
-    send: (dedupKey, payload) => client.send(queue, payload, { dedupKey }),
-    work: (handle) => new Worker(client, queue, (delivery) => handle(() => delivery.text), { concurrency }).run(),
+    send: (dedupKey, payload) => client[store](queue, payload, { dedupKey }),
+    work(handle) {
+      /** @param {import("spoolraft").Delivery} delivery */
+      const handler = async (delivery) => {
+        await handle(() => delivery.text);
+        if (role === "pass") await client.ackAndSend(delivery, next, delivery.bytes);
+      };
+      return new Worker(client, queue, handler, { concurrency }).run();
+    },
   };
 }
 
@@ -47,6 +55,7 @@ async function nats() {
       await concurrently(async () => {
         const { value: message } = await messages.next();
         await handle(() => message.string());
+        if (role === "pass") await client.publish(next, message.data, { msgID: randomUUID() });
         message.ack();
       });
     },
@@ -54,7 +63,7 @@ async function nats() {
 }
 
 const library = system === "nats" ? await nats() : spoolraft();
-if (role === "send") {
+if (role === "send" || role === "publish") {
   const pool = randomBytes(12 << 20).toString("base64");
   let offset = 0;
   await concurrently(() => {

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"strconv"
 
 	"github.com/spoolraft/spoolraft/test/compare/internal/load"
 )
@@ -17,11 +18,13 @@ const (
 	settlementKind = 2
 	keyFlag        = 2
 	groupFlag      = 32
+	tenantFlag     = 64
 	ackOperation   = 1
 )
 
 func (s *session) fill(queueURL string, q Queue) load.Client {
 	var body, head []byte
+	sent := 0
 	return func(key string, payload []byte) error {
 		body = startBatch(body, sendKind, q.Batch)
 		for key, payload := range q.messages(key, payload) {
@@ -30,6 +33,12 @@ func (s *session) fill(queueURL string, q Queue) load.Client {
 				head[0] |= groupFlag
 				head = append(head, 1, 'g') // the length and the name of the only group
 			}
+			if q.Tenants > 0 {
+				tenant := strconv.Itoa(sent % q.Tenants)
+				head[0] |= tenantFlag
+				head = append(append(head, byte(len(tenant))), tenant...)
+			}
+			sent++
 			body = appendItem(body, head, payload)
 		}
 		return s.postBatch(queueURL+"/send-batch", body, q.Batch, 201)

@@ -31,6 +31,14 @@ type Driven interface {
 	Counter(ctx context.Context, q Queue, node int) (func() (int, error), error)
 }
 
+// Traffic counts a cluster's requests about messages, and its log entries.
+type Traffic struct{ Requests, Entries float64 }
+
+// Metered is a [Cluster] that reports its traffic since it started.
+type Metered interface {
+	Traffic() (Traffic, error)
+}
+
 // driverCommand returns the command of the driver that lies beside a spoolraft binary.
 func driverCommand(binary string, language Language, task load.Task) []string {
 	argument, _ := json.Marshal(task) // A Task has no value that JSON cannot hold.

@@ -90,7 +90,33 @@ func (c *spoolraft) Create(ctx context.Context, q Queue) (int, error) {
 	if err := s.do("PUT", c.queueURL(0, q), settings, 201, "Content-Type", "application/json"); err != nil {
 		return 0, err
 	}
+	if q.Subscribers > 0 {
+		if err := c.createTopic(q, settings); err != nil {
+			return 0, err
+		}
+	}
 	return nodeNumber(status.Leader)
+}
+
+// subscriber returns one of the queues to which the topic of q copies.
+func (q Queue) subscriber(i int) Queue {
+	if i > 0 {
+		q.Name = fmt.Sprint(q.Name, "-copy", i)
+	}
+	return q
+}
+
+func (c *spoolraft) createTopic(q Queue, settings []byte) error {
+	s := c.session()
+	topic := c.urls[0] + spoolPath + "/topics/" + q.Name
+	err := s.do("PUT", topic, settings, 201, "Content-Type", "application/json")
+	for i := range q.Subscribers {
+		if i > 0 {
+			err = errors.Join(err, s.do("PUT", c.queueURL(0, q.subscriber(i)), nil, 201))
+		}
+		err = errors.Join(err, s.do("PUT", topic+"/subscriptions/"+q.subscriber(i).Name, nil, 201))
+	}
+	return err
 }
 
 func (c *spoolraft) Connect(_ context.Context, q Queue, node int) (load.Client, error) {
@@ -156,8 +182,35 @@ func (c *spoolraft) Counter(_ context.Context, q Queue, node int) (func() (int, 
 	}, nil
 }
 
-func (c *spoolraft) Delete(_ context.Context, q Queue) error {
-	return c.session().do("DELETE", c.queueURL(0, q)+"?mode=force", nil, 202)
+func (c *spoolraft) Delete(_ context.Context, q Queue) (err error) {
+	for i := range max(q.Subscribers, 1) {
+		err = errors.Join(err, c.session().do("DELETE", c.queueURL(0, q.subscriber(i))+"?mode=force", nil, 202))
+	}
+	return err
+}
+
+var (
+	messageRequests = regexp.MustCompile(`(?m)^spoolraft_http_requests_total\{operation="(?:send|publish|receive|ack|settle|renew|release)\w*".* (\S+)$`)
+	appliedIndex    = regexp.MustCompile(`(?m)^spoolraft_raft_applied_index (\S+)$`)
+)
+
+func (c *spoolraft) Traffic() (t Traffic, err error) {
+	s := c.session()
+	sum := func(series *regexp.Regexp) (total float64) {
+		for _, match := range series.FindAllSubmatch(s.response.Body(), -1) {
+			value, _ := strconv.ParseFloat(string(match[1]), 64)
+			total += value
+		}
+		return total
+	}
+	for _, url := range c.urls {
+		if err := s.do("GET", url+"/metrics", nil, 200); err != nil {
+			return t, err
+		}
+		t.Requests += sum(messageRequests)
+		t.Entries = max(t.Entries, sum(appliedIndex))
+	}
+	return t, nil
 }
 
 var snapshotCount = regexp.MustCompile(`(?m)^spoolraft_snapshot_seconds_count (\d+)$`)

@@ -58,6 +58,10 @@ type Queue struct {
 	Operation Operation
 	Batch     int  // the number of messages in a Fill or Drain
 	Ordered   bool // whether a message is delivered only after the previous one is acked
+
+	// Only spoolraft has these.
+	Tenants     int // over how many tenants a Fill spreads its messages
+	Subscribers int // if not 0, a topic of the same name copies to so many queues, of which this is the first
 }
 
 // messages splits the payload of a Fill operation into q.Batch equal parts, and yields each part with its

@@ -43,6 +43,7 @@ type slots struct {
 	ahead      int           // how many messages may wait for a handler
 	usual      time.Duration // a moving average of how long a message keeps its handler
 	asksAhead  bool          // whether a receive in flight may bring messages ahead
+	busy       bool          // whether the latest response had messages ahead
 	hasWaiting bool
 	surplus    int // how many messages last came ahead; as many may await their acks during the next receive
 
@@ -125,7 +126,7 @@ func (s *slots) beginReceive() demand {
 		s.surplus = 0
 	}
 	limit := s.batch.get()
-	d := demand{fast: s.usual > 0 && s.usual < fastWithin, busy: s.surplus > 0}
+	d := demand{fast: s.usual > 0 && s.usual < fastWithin, busy: s.busy}
 	if !s.gathersAcks() || time.Since(s.acksSince) >= maxSharingWait {
 		d.acks = s.takeAcks()
 	}
@@ -162,6 +163,7 @@ func (s *slots) endReceive(wanted demand, messages int, limited bool) {
 	s.idle += max(wanted.count-messages, 0)
 	s.held += messages - wanted.count
 	s.receives--
+	s.busy = messages > wanted.count
 	if wanted.ahead > 0 {
 		s.asksAhead = false
 		s.surplus = max(messages-wanted.count, 0)

@@ -3,10 +3,11 @@
 import asyncio
 import random
 import threading
-from collections import Counter
+from collections import Counter, defaultdict
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime
 from typing import Any
+from urllib.parse import parse_qs, urlsplit
 
 import pytest
 import urllib3
@@ -139,3 +140,25 @@ def test_the_jobs_of_a_group_take_one_request_each(spool: Spool) -> None:
         until(lambda: observer.get_queue("q")["stats"]["total"] == 0)
     assert handled == list(range(50))
     assert Counter(routes)["refill"] == 50 and "ack" not in routes
+
+
+def test_a_refill_without_a_response_repeats_its_key_at_once(spool: Spool) -> None:
+    class Losing(urllib3.PoolManager):
+        def urlopen(self, method: str, url: str, redirect: bool = True, **options: Any) -> urllib3.BaseHTTPResponse:
+            response = super().urlopen(method, url, redirect, **options)
+            query = parse_qs(urlsplit(url).query)
+            if "receiveKey" in query:
+                waits[query["receiveKey"][0]].append(query["waitSeconds"][0])
+            if "recv-batch" in url and options.get("body"):
+                lost.append(query["receiveKey"][0])
+                raise urllib3.exceptions.ProtocolError("lost")
+            return response
+
+    waits, lost, handled = defaultdict(list), [], []
+    spool.client.send_batch("q", [Message(str(n), group="g") for n in range(5)])
+    observer = spool.client
+    spool.client = spool.connect(pool=Losing())
+    with working(spool, lambda d: handled.append((d.text, d.retries)), concurrency=4):
+        until(lambda: observer.get_queue("q")["stats"]["total"] == 0)
+    assert handled == [(str(n), 0) for n in range(5)]
+    assert [waits[key] for key in lost[:4]] == [["0", "0"]] * 4

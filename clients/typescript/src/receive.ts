@@ -10,6 +10,8 @@ import type { Transport } from "./transport.js";
 /** The requests under one receive key, for which the server returns the same leases again. */
 export class Receive {
   readonly #history = new History();
+  /** The key has brought messages, or is spent. */
+  isUsed = false;
 
   constructor(
     private readonly transport: Transport,
@@ -19,7 +21,7 @@ export class Receive {
 
   /** An attempt without a response may lease messages under the key. */
   get inDoubt(): boolean {
-    return this.#history.unknown;
+    return this.#history.unknown && !this.isUsed;
   }
 
   /** Polls once. It renews the leases if the response takes a third of their time to arrive. */

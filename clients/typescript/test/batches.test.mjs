@@ -118,3 +118,29 @@ test("the jobs of a group take one request each", async (t) => {
   assert.equal(requests.filter(({ body }) => body.length > 0).length, 50);
   assert(requests.every((request) => routeOf(request) === "recv-batch"));
 });
+
+test("a refill without a response repeats its key at once", async (t) => {
+  const spool = await withQueue(t);
+  const numbers = ["0", "1", "2", "3", "4"];
+  await spool.client.sendBatch(
+    "q",
+    numbers.map((payload) => ({ payload, group: "g" })),
+  );
+  const isRefill = (request) => routeOf(request) === "recv-batch" && request.body.length > 0;
+  const { url, requests } = await proxy(t, spool, (_, request) => isRefill(request));
+  const handled = [];
+  startWorker(t, spool.connect(url), "q", ({ text, retries }) => handled.push([text, retries]), { concurrency: 4 });
+  await until(async () => (await spool.stats()).total === 0);
+  assert.deepEqual(
+    handled,
+    numbers.map((text) => [text, 0]),
+  );
+  const queryOf = (request, name) => new URL(request.url, url).searchParams.get(name);
+  for (const refill of requests.filter(isRefill).slice(0, 4)) {
+    const repeats = requests.filter((other) => queryOf(other, "receiveKey") === queryOf(refill, "receiveKey"));
+    assert.deepEqual(
+      repeats.map((repeat) => queryOf(repeat, "waitSeconds")),
+      ["0", "0"],
+    );
+  }
+});

@@ -21,7 +21,9 @@ from ._sharer import MAX_ITEMS
 from ._shutdown import Shutdown
 from ._slots import Slots
 from ._steps import run
+from ._threads import start_thread
 from ._transport import History, Pace, Request
+from ._untraced import untraced
 
 POLL_WAIT = 2.0  # short, because a shutdown lets receives finish: a cancelled one may still lease a message
 REPORT_AFTER = 10.0  # how long a receive is retried before the failure is logged
@@ -34,6 +36,12 @@ class _Key:
 
     text: str = field(default_factory=lambda: secrets.token_hex(16))
     history: History = field(default_factory=History)
+    is_used: bool = False  # it has brought messages, or is spent
+
+    @property
+    def in_doubt(self) -> bool:
+        """An attempt without a response may lease messages under it."""
+        return self.history.unknown and not self.is_used
 
 
 class Receiver:
@@ -47,7 +55,7 @@ class Receiver:
         self._shutdown = shutdown
         self._batch = BatchLimit(1, 1, MAX_ITEMS, DOWNLOAD_TARGET)  # the first message shows what the link can carry
         self._has_received = False  # a receive has succeeded, even without a message
-        self._in_doubt: deque[_Key] = deque()  # an attempt without a response may lease messages under these
+        self._in_doubt: deque[_Key] = deque()  # nobody polls with these, although a request may still arrive late
 
     def run(self, jobs: Jobs) -> None:
         """Receives for all idle slots in one request, so that their number does not affect the cost of waiting."""
@@ -71,7 +79,46 @@ class Receiver:
             deliveries = self._poll(request, key, Pace(self._client._transport, lambda: 0, FAILOVER_AFTER))
         if deliveries:
             jobs.start(deliveries, at_once)
+        if key.in_doubt:
+            self._begin_recovery(jobs, key, at_once)
         return stored.is_set()
+
+    def _begin_recovery(self, jobs: Jobs, key: _Key, count: int) -> None:
+        """Keeps the slots of a refill without a response, so that its acks need not wait for its messages."""
+
+        @untraced()
+        def recover() -> None:
+            if deliveries := self._repeat(jobs, key, count):
+                jobs.start(deliveries, count)
+            end()
+
+        def end() -> None:
+            self._set_aside(key)
+            self._slots.remove(count)
+
+        self._slots.reserve(count)
+        try:
+            start_thread("receive", recover)
+        except RuntimeError:  # the system has no threads left
+            end()
+
+    def _repeat(self, jobs: Jobs, key: _Key, count: int) -> list[Delivery]:
+        """Repeats a receive without a wait, until a node answers it or the worker takes no work."""
+        failed = None
+        while jobs.takes_work:
+            pace = self._receive_pace(failed)
+            try:
+                return self._poll(self._request(key, count, 0, 0), key, pace)
+            except BaseException as cause:
+                e, failed = as_error(cause), pace
+                if e.kind == "rate_limited" or not is_temporary(e):
+                    break
+                self._shutdown.pause(ERROR_PAUSE)
+        return []
+
+    def _set_aside(self, key: _Key) -> None:
+        if key.in_doubt:
+            self._in_doubt.append(key)
 
     def _next(self, jobs: Jobs, count: int, ahead: int) -> list[Delivery]:
         """Polls until it gets messages, a key is spent, or a pause or the shutdown begins."""
@@ -79,8 +126,10 @@ class Receiver:
         failed: Pace | None = None
         rejections = 0
         waits = not self._slots.has_surplus  # a receive without a wait goes to the leader
+        key = _Key()
         while jobs.takes_work:
-            key = self._in_doubt.popleft() if self._in_doubt else _Key()
+            if self._in_doubt and not key.in_doubt:
+                key = self._in_doubt.popleft()
             pace = self._receive_pace(failed)
             began = time.monotonic()
             try:
@@ -107,28 +156,27 @@ class Receiver:
                     warn("queue %s: receiving failed and will be retried: %s", self._options.queue, e)
                     shutdown.pause(ERROR_PAUSE)
             waits = True
+        self._set_aside(key)
         self.abandon()
         return []
 
     def _poll(self, request: Request[list[Delivery]], key: _Key, pace: Pace) -> list[Delivery]:
-        """Makes a receive with its retries. A key stays in doubt until it brings messages or is spent."""
+        """Makes a receive with its retries."""
         receive = Receive(self._client._transport, self._client._requests, request)
         stopwatch = Stopwatch()
         try:
             deliveries = run(receive.steps(pace, key.history))
         except BaseException as cause:
             key.history.unknown |= not isinstance(cause, Error)
-            if key.history.unknown and as_error(cause).kind != "receive_key_spent":
-                self._in_doubt.append(key)
+            key.is_used = as_error(cause).kind == "receive_key_spent"
             raise
         self._has_received = True
         age = stopwatch.elapsed
         for delivery in deliveries:
             delivery._state.age = age
         if deliveries:
+            key.is_used = True
             self._batch.fit(len(deliveries), receive.took)
-        elif key.history.unknown:
-            self._in_doubt.append(key)
         return deliveries
 
     def abandon(self) -> None:

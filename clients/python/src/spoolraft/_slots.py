@@ -93,9 +93,14 @@ class Slots[J]:
             self._surplus = 0
             return jobs
 
-    def remove(self) -> None:
+    def reserve(self, count: int) -> None:
+        """Holds slots for messages that may be leased already, until `remove`."""
         with self._lock:
-            self.held -= 1
+            self.held += count
+
+    def remove(self, count: int = 1) -> None:
+        with self._lock:
+            self.held -= count
             if not self.held:
                 self.empty_since = time.monotonic()
             self._signal_room()

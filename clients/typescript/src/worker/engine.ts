@@ -89,8 +89,10 @@ export class Engine {
   readonly #batch = new BatchLimit({ least: 1, first: 1, most: MAX_ITEMS, target: 1000 });
   /** The jobs that have no verdict yet. */
   readonly #jobs = new Map<number, Job>();
-  /** The receives under whose keys an attempt without a response may lease messages. */
+  /** Nobody polls with the keys of these receives, although a request may still arrive late. */
   readonly #inDoubt: Receive[] = [];
+  /** The slots that are kept for the messages of refills without a response. */
+  #reserved = 0;
   #nextJob = 0;
   /** How many jobs have a slot or wait for one. */
   #occupying = 0;
@@ -129,7 +131,7 @@ export class Engine {
       this.#stoppedAt = Math.min(this.#stoppedAt, now());
       this.#post({ type: "fatal", error: pack(error) });
     }
-    while (this.#renewer.leases.size > 0) await this.#change();
+    while (this.#held > 0) await this.#change();
     await this.#abandon(); // A refill may have outlasted the polls.
     clearInterval(watch);
     this.#renewer.closed = true;
@@ -144,7 +146,11 @@ export class Engine {
 
   /** The size of the next receive. A handler is idle only if no message waits for one. */
   get #demand(): { count: number; ahead: number } {
-    return this.#prefetch.demand(this.#idle, this.#renewer.leases.size, this.#batch.size);
+    return this.#prefetch.demand(this.#idle - this.#reserved, this.#held, this.#batch.size);
+  }
+
+  get #held(): number {
+    return this.#renewer.leases.size + this.#reserved;
   }
 
   get #idle(): number {
@@ -229,18 +235,17 @@ export class Engine {
     return new Receive(this.#transport, this.#requests, poll);
   }
 
-  /** Makes a receive with its retries, and offers its messages. A key stays in doubt until it brings some or is spent. */
+  /** Makes a receive with its retries, and offers its messages. */
   async #poll(receive: Receive, size: Size, pace: Pace): Promise<Grant | SpoolraftError> {
     const brief = this.#prefetch.fast && this.plan.leaseMs === undefined;
     Object.assign(receive.poll, { acks: undefined, brief }, size);
     const elapsed = stopwatch();
     const result = await receive.call(pace).catch(requestError);
     const failed = result instanceof SpoolraftError;
-    const isUsed = failed ? result.kind === "receive_key_spent" : result.items.length > 0;
-    if (receive.inDoubt && !isUsed) this.#inDoubt.push(receive);
+    receive.isUsed = failed ? result.kind === "receive_key_spent" : result.items.length > 0;
     if (failed) return result;
     this.#hasReceived = true;
-    if (isUsed) this.#offer(result, await this.#keep(result, elapsed(), brief), size.count);
+    if (receive.isUsed) this.#offer(result, await this.#keep(result, elapsed(), brief), size.count);
     return result;
   }
 
@@ -248,10 +253,11 @@ export class Engine {
   async #receive(): Promise<void> {
     let failed: Pace | undefined;
     let rejections = 0;
+    let receive = this.#newReceive();
     // A receive without a wait goes to the leader.
     for (let waitMs = this.#prefetch.hasSurplus ? 0 : POLL_WAIT; this.#wantsMessages; waitMs = POLL_WAIT) {
       const pace = this.#receivePace(failed);
-      const receive = this.#inDoubt.shift() ?? this.#newReceive();
+      if (!receive.inDoubt) receive = this.#inDoubt.shift() ?? receive;
       const result = await this.#poll(receive, { ...this.#demand, waitMs }, pace);
       rejections = result instanceof SpoolraftError && mayBeFromGateway(result) ? rejections + 1 : 0;
       if (!(result instanceof SpoolraftError)) {
@@ -273,18 +279,41 @@ export class Engine {
         await this.#sleep(ERROR_PAUSE);
       }
     }
+    this.#setAside(receive);
     await this.#abandon();
   }
 
   /** Makes one attempt to store acks and to receive for their slots, unless messages come ahead. */
   async #refill(acks: Settle[]): Promise<boolean> {
     if (!this.#takesWork || this.#prefetch.hasSurplus) return false;
-    const idle = Math.min(acks.length, this.#idle);
-    const demand = this.#prefetch.demand(idle, this.#renewer.leases.size - acks.length, this.#batch.size);
+    const idle = Math.min(acks.length, this.#idle - this.#reserved);
+    const demand = this.#prefetch.demand(idle, this.#held - acks.length, this.#batch.size);
     if (demand.count <= 0) return false;
     const pace = this.#transport.pace({ lastStart: () => 0, firstTimeout: FAILOVER_AFTER });
-    const result = await this.#poll(this.#newReceive(), { ...demand, waitMs: 0, acks }, pace);
+    const receive = this.#newReceive();
+    const result = await this.#poll(receive, { ...demand, waitMs: 0, acks }, pace);
+    if (receive.inDoubt) void this.#recover(receive, demand.count);
     return !(result instanceof SpoolraftError) && result.settled; // The next poll reports the cause of a failure.
+  }
+
+  /** Keeps the slots of a refill without a response, and repeats its receive until a node answers. Its acks need not wait. */
+  async #recover(receive: Receive, count: number): Promise<void> {
+    this.#reserved += count;
+    let pace: Pace | undefined;
+    while (this.#takesWork) {
+      pace = this.#receivePace(pace);
+      const result = await this.#poll(receive, { count, ahead: 0, waitMs: 0 }, pace);
+      const isOutage = result instanceof SpoolraftError && isTemporary(result) && result.kind !== "rate_limited";
+      if (!isOutage) break;
+      await this.#sleep(ERROR_PAUSE);
+    }
+    this.#setAside(receive);
+    this.#reserved -= count;
+    this.#changed();
+  }
+
+  #setAside(receive: Receive): void {
+    if (receive.inDoubt) this.#inDoubt.push(receive);
   }
 
   /** Releases whatever the attempts without a response have leased. */

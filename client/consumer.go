@@ -155,9 +155,11 @@ func (c *Consumer) Run(ctx context.Context) error {
 	go r.renewer.run(renewing)
 	var rejection error
 	var once sync.Once
+	r.tasks.Add(1) // The loop is a task too, because it looks after the acks that have gathered.
 	for {
 		wanted := r.slots.awaitDemand(receiving)
 		if wanted.count == 0 && len(wanted.acks) == 0 {
+			r.tasks.Done()
 			r.tasks.Wait()
 			return rejection
 		}

@@ -123,20 +123,20 @@ class AsyncClient:
     async def _publish(self, topic: str, payload: Payload, *, timeout: float | None = None, **fields: Any) -> Sent:
         return await self._store(self.sync._requests.to_topic(topic), Message(payload, **fields), timeout)
 
-    send = _declared_as(Client.send, _send)
-    publish = _declared_as(Client.publish, _publish)
-
-    async def ack_and_send(
+    async def _ack_and_send(
         self, delivery: Delivery, queue: str, message: Message, *, timeout: float | None = None
     ) -> Sent:
-        """Atomically acks a delivery and stores a message. It is safe to retry even without a deduplication key."""
         return await self._pass_on(delivery, self.sync._requests.to_queue(queue), message, timeout)
 
-    async def ack_and_publish(
+    async def _ack_and_publish(
         self, delivery: Delivery, topic: str, message: Message, *, timeout: float | None = None
     ) -> Sent:
-        """Atomically acks a delivery and publishes a message. It is safe to retry even without a deduplication key."""
         return await self._pass_on(delivery, self.sync._requests.to_topic(topic), message, timeout)
+
+    send = _declared_as(Client.send, _send)
+    publish = _declared_as(Client.publish, _publish)
+    ack_and_send = _declared_as(Client.ack_and_send, _ack_and_send)
+    ack_and_publish = _declared_as(Client.ack_and_publish, _ack_and_publish)
 
     async def _store(self, to: Destination, message: Message, timeout: float | None) -> Sent:
         write = Send(self.sync._requests, to, message)

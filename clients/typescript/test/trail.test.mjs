@@ -30,10 +30,9 @@ test("a message keeps its stable id and leaves a trail", async (t) => {
 });
 
 test("a missing stable id is an error", async (t) => {
-  const items = [{ id: "1-1", lease: "l", retries: 0, payload: "x" }];
-  const { url } = await scripted(t, (_, response) => response.end(JSON.stringify({ items })));
-  const delivery = await connect(url).receive("q");
-  assert.throws(() => delivery.stableId, /without a stable id/);
+  const { url } = await scripted(t, (_, response) => response.setHeader("Spooler-Message-Id", "1-1").end("x"));
+  const message = await connect(url).inspect("handle");
+  assert.throws(() => message.stableId, /without a stable id/);
 });
 
 test("coalescing counts, and warns once", async (t) => {

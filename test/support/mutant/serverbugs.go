@@ -253,7 +253,7 @@ var ServerBugs = []Bug{{
 }, {
 	Name: "group-continues-after-a-refusal", Breaks: "a send-batch stores later items of a group although an earlier one was refused",
 	Run: "--workload delivery --time 4s --rate 150 --seed 1", Checkers: []string{"prefixes"},
-	Edits: []Edit{{"httpapi/batchhandlers.go", "case broken[item.GroupKey]", "OLD && !BUG"}},
+	Edits: []Edit{{"httpapi/batchsend.go", "case broken[item.GroupKey]", "OLD && !BUG"}},
 }, {
 	Name: "half-of-the-keys", Breaks: "a changed window forgets only the older half of the keys",
 	Run: "--workload window --time 8s --rate 150 --seed 1", Checkers: []string{"keys"}, Quick: true,

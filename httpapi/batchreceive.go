@@ -73,6 +73,7 @@ func (c *batchReceive) settleAndReceive() *problem {
 	if settlements < len(items) {
 		return badRequest("A settlement in the body is invalid, and settle-batch reports which")
 	}
+	c.traceSettlements(settlements)
 	receives := c.responseMemory.TryGrow(c.maxBytes, c.maxBytes)
 	if receives {
 		commands = append(commands, *c.command())

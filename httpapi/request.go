@@ -47,6 +47,7 @@ type request struct {
 
 	spanDeferred bool // see [request.startSpan]
 	failedItems  int  // counted only if the request is traced
+	settlements  int  // in the body of a receive
 
 	stopWatching func() // set while a long poll watches its API key
 

@@ -61,8 +61,8 @@ var w3c propagation.TraceContext
 // client's span, and the client decides whether it is recorded. Without that header, the tracer's sampler
 // decides.
 //
-// A receive that would begin a trace gets its span only when it delivers a message or fails, so that idle
-// workers make no traces.
+// A receive that would begin a trace gets its span only when it settles or delivers a message, or fails, so that
+// idle workers make no traces.
 func (c *request) startSpan() {
 	if c.s.tracer == nil || c.op.scope == 0 {
 		return // Unknown operations and operations that need no scope are not traced.
@@ -134,6 +134,15 @@ func (c *request) traceQueueOfAll(settlements []fsm.Command) {
 	}
 }
 
+// traceSettlements records how many settlements a receive carries.
+func (c *request) traceSettlements(count int) {
+	c.settlements = count
+	c.startDeferredSpan()
+	if c.span != nil {
+		c.span.SetAttributes(attribute.Int("spoolraft.batch.settlement_count", count))
+	}
+}
+
 // traceItems marks the span if items of a batch have failed, which the response's status does not show.
 func (c *request) traceItems(outcome string, count int) {
 	if c.span == nil || outcome == outcomeOK || outcome == outcomeDuplicate {
@@ -186,12 +195,13 @@ func (c *request) endSpan() {
 func (c *request) describeMessaging() {
 	var operationType attribute.KeyValue
 	name := c.nativeName()
+	onlySettles := c.settlements > 0 && c.items == 0
 	switch {
 	case name == "send", name == "send_batch", name == "ack_and_send", name == "ack_and_send_batch", name == "publish", name == "publish_batch":
 		operationType = semconv.MessagingOperationTypeSend
-	case c.isReceive():
+	case c.isReceive() && !onlySettles:
 		operationType = semconv.MessagingOperationTypeReceive
-	case c.op.command != 0, name == "settle_batch", name == "ack", name == "renew":
+	case onlySettles, c.op.command != 0, name == "settle_batch", name == "ack", name == "renew":
 		operationType = semconv.MessagingOperationTypeSettle
 	default:
 		return

@@ -200,3 +200,29 @@ func TestSpansOfAWorker(t *testing.T) {
 		t.Errorf("the batch has the status %v and the attributes %v", span.Status(), got)
 	}
 }
+
+func TestSpansOfAReceiveWithSettlements(t *testing.T) {
+	spans := tracetest.NewSpanRecorder()
+	provider := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans))
+	s := newTestServer(t, newLocalBroker(), func(c *Config) { c.Tracer = provider.Tracer("") })
+	wantStatus(t, do(s, "PUT", testQueue, ""), 201)
+	for _, operation := range []string{"settle", "receive"} {
+		wantStatus(t, do(s, "POST", testQueue+"/send", "x"), 201)
+		lease := do(s, "POST", testQueue+"/recv", "").Header().Get("Spooler-Lease")
+		if operation == "receive" {
+			wantStatus(t, do(s, "POST", testQueue+"/send", "next"), 201)
+		}
+		spans.Reset()
+		do(s, "POST", testQueue+"/recv-batch?max=1&waitSeconds=0", `{"items":[{"op":"ack","lease":"`+lease+`"}]}`)
+		if n := len(spans.Ended()); n != 1 {
+			t.Fatalf("a request that should %s made %d spans", operation, n)
+		}
+		got := map[string]string{}
+		for _, a := range spans.Ended()[0].Attributes() {
+			got[string(a.Key)] = a.Value.String()
+		}
+		if got["messaging.operation.type"] != operation || got["spoolraft.batch.settlement_count"] != "1" || got["messaging.destination.name"] != "orders" {
+			t.Errorf("a request that should %s has the attributes %v", operation, got)
+		}
+	}
+}

@@ -104,7 +104,7 @@ def test_one_trace_from_a_view_to_a_retry(
     assert {span.get("error.type") for span in collector.named("process mails")} == {"RangeError", None}
     assert "attempt 1 failed in mails" in capfd.readouterr().err
     for span in collector.spans:  # each worker's last poll was empty, and spoolraft_work has listed dead letters
-        assert span.get("spoolraft.outcome") != "empty"
+        assert span.get("spoolraft.outcome") != "empty" or span["messaging.operation.type"] == "settle"
         assert span["service.name"] == "spoolraft" or "/recv" not in str(span)
         assert "/messages" not in str(span)
         assert span["service.name"] == "spoolraft" or "/ack?" not in str(span)

@@ -47,6 +47,9 @@ type Settings struct {
 	// is due at the earlier of both times, and with "debounce", after its own delay. An empty string means off.
 	// The setting requires a DeadLetterQueue, and is fixed when the queue is created.
 	Coalesce *string `json:"coalesce,omitempty"`
+	// ResultRetentionSeconds is how long the queue keeps the status and the result of a finished message. With 0, the
+	// default, it keeps none.
+	ResultRetentionSeconds *int `json:"resultRetentionSeconds,omitempty"`
 }
 
 // body returns the settings in the form that the API expects. The API removes a setting whose value is
@@ -88,6 +91,8 @@ type AppliedSettings struct {
 	DeadLetterExpired bool         `json:"deadLetterExpired,omitempty"`
 	TenantConcurrency int          `json:"tenantConcurrency,omitempty"`
 	Coalesce          string       `json:"coalesce,omitempty"`
+
+	ResultRetentionSeconds int `json:"resultRetentionSeconds,omitempty"`
 }
 
 // Queue describes an existing queue.

@@ -71,6 +71,9 @@ func (n *Node) onApplied(b *fsm.Batch, a *replica.Applied) {
 		return
 	}
 	n.expiries.add(a.Expired)
+	if a.EndsWaits {
+		n.transport.AnnounceCommit() // A waiter may be at a follower.
+	}
 	for i := range a.Results {
 		c := &b.Commands[i]
 		if hits := dedupHits(c, &a.Results[i]); hits > 0 {

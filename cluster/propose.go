@@ -62,12 +62,7 @@ func (n *Node) noteOldData(r *fsm.Result) {
 // Rejection returns the result with which the cluster would reject the message of c, or a zero result. It
 // writes nothing. It judges by this node's state, once that has reached the log index or ctx has ended.
 func (n *Node) Rejection(ctx context.Context, index uint64, c fsm.Command) fsm.Result {
-	for moved := n.replica.NextBatch(); n.replica.AppliedIndex() < index && ctx.Err() == nil; moved = n.replica.NextBatch() {
-		select {
-		case <-moved:
-		case <-ctx.Done():
-		}
-	}
+	n.awaitApplied(ctx, index)
 	if full := n.capacity.Full(); full != nil {
 		r := full.Refusal()
 		n.noteOldData(&r)

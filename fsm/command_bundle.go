@@ -45,14 +45,16 @@ func Bundled(commands []Command, maxBytes int) (Command, bool) {
 		return Command{}, false
 	}
 	first, dataBytes := &commands[0], 0
+	hasResult := false
 	for i := range commands {
+		hasResult = hasResult || commands[i].HasResult
 		if dataBytes += commands[i].DataBytes(); dataBytes > maxBytes || !commands[i].bundlesWith(first, i) {
 			return Command{}, false
 		}
 	}
 	bundle := &Bundle{count: len(commands), bytes: dataBytes + bundledOverheadBytes*len(commands), commands: commands}
 	if first.Op == OpAck {
-		return Command{Op: OpAckMany, Spool: first.Spool, Token: Token{Queue: first.Token.Queue}, Bundle: bundle}, true
+		return Command{Op: OpAckMany, Spool: first.Spool, Token: Token{Queue: first.Token.Queue}, Bundle: bundle, HasResult: hasResult}, true
 	}
 	return Command{Op: OpSendMany, Spool: first.Spool, Queue: first.Queue, Bundle: bundle, Call: first.Call, CallItem: first.CallItem}, true
 }
@@ -64,7 +66,7 @@ func Bundled(commands []Command, maxBytes int) (Command, bool) {
 // topic.
 func (c *Command) bundlesWith(first *Command, position int) bool {
 	switch options := c.options(); {
-	case c.Op != first.Op || c.Spool != first.Spool || options&^(bundledOptions|optCall) != 0:
+	case c.Op != first.Op || c.Spool != first.Spool || options&^(bundledOptions|optCall|optResult) != 0:
 		return false
 	case c.Op == OpSend:
 		plainOrder := options&optEnvelope == 0 || c.Envelope.Group() == "" && c.Envelope.Tenant() == ""

@@ -46,6 +46,7 @@ const (
 	optKeepPlace
 	optMaxSchedules
 	optGuard
+	optResult // HasResult, Payload
 
 	allOptions = 1<<iota - 1
 )
@@ -96,6 +97,7 @@ var optionTable = [...]struct {
 	{option: optKeepPlace, since: FetchingAhead},
 	{option: optMaxSchedules, since: ManySchedules},
 	{option: optGuard, since: GuardedAttempts},
+	{option: optResult, since: Results},
 }
 
 // needs returns the highest log version of the options, or 0 if there are none.
@@ -134,6 +136,8 @@ func (c *Command) options() optionSet {
 		return c.messageOptions() | optAttempt.when(c.isAttempt()) | optScope.when(c.hasScope()) | optCall.when(c.Call != nil)
 	case OpSendMany:
 		return optCall.when(c.Call != nil)
+	case OpAckMany:
+		return optResult.when(c.HasResult)
 	case OpSendInOrder:
 		return optTopic.when(c.Topic != "")
 	case OpCreateQueue, OpUpdateThisQueue, OpUpdateTopic:
@@ -158,8 +162,10 @@ func (c *Command) options() optionSet {
 	case OpRelease:
 		return optRepeatable.when(c.Repeatable && c.Token.Sort == Lease) | optKeepPlace.when(c.KeepPlace) |
 			optKeepRetention.when(c.KeepRetention) | optReason.when(c.KeepRetention && c.Reason != "")
-	case OpAck, OpDiscard:
-		return optRepeatable.when(c.Repeatable && c.Token.Sort == Lease) | optLate.when(c.Op == OpAck && c.Late)
+	case OpAck:
+		return optRepeatable.when(c.Repeatable && c.Token.Sort == Lease) | optLate.when(c.Late) | optResult.when(c.HasResult)
+	case OpDiscard:
+		return optRepeatable.when(c.Repeatable && c.Token.Sort == Lease)
 	case OpNack, OpFail:
 		return optRepeatable.when(c.Repeatable) | optReason.when(c.Reason != "") | optDelay.when(c.Op == OpNack && c.HasDelay)
 	case OpSetQuotas, OpCreateSpool:

@@ -85,6 +85,9 @@ const (
 	CodeCallForgotten Code = 62 // the machine cannot tell whether an earlier attempt of the [Call] was stored; this one was not
 
 	CodeJobRunning Code = 63 // a purge for all tenants would overtake a running move or recovery
+
+	CodeResultsDisabled Code = 64 // the queue has no [Settings.ResultRetentionSeconds]
+	CodeMessageNotFound Code = 65 // for a [Status]: the spool has never had the message, or does not remember its key
 )
 
 // Changed reports whether the command changed anything. It is false for a duplicate.
@@ -128,6 +131,7 @@ type Result struct {
 	AtMs     int64    // the log time of a successful receive or lease renewal, or of a repeat with the same [Command.ReceiveKey]
 	Backoff  bool     // for a successful receive, or a repeat of it: whether the queue has a RetryBackoff
 	Suspect  bool     // for a receive with [Command.Guard], but not a repeat of it: whether it has leased a suspect
+	Keeps    bool     // for a successful receive, or a repeat of it: whether the queue keeps results
 	Envelope Envelope // OpReceive: see [Delivery]
 	Reason   string
 	Origin   *Origin

@@ -41,6 +41,7 @@ func (c *Command) valid() bool {
 		options&optDelay != 0 && c.DelaySeconds > MaxDelaySeconds,
 		options&optReason != 0 && !validReason(c.Reason),
 		options&optAttempt != 0 && c.Attempt > MaxAttempt,
+		options&optResult != 0 && (c.Late || len(c.Payload) > MaxPayloadBytes),
 		options&optCall != 0 && options&optAttempt != 0, // Both would change the table of calls.
 		options&optCall != 0 && int(c.CallItem)+c.Len() > MaxCallItems,
 		options&optMetadata != 0 && (!c.Metadata.valid() || c.Op == OpUpdateThisQueue && c.UID == ""),

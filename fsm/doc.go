@@ -40,6 +40,7 @@
 //	job       work in the background: bulk jobs, dead-lettering, and moves between queues
 //	queue     a queue's settings and indexes, its spool, its ordered groups, and its trail of ended messages
 //	message   a message's state, times, ids and attributes, its retention, and how messages are stored
+//	finished  what a queue keeps of finished messages, their results and progress, and their statuses (RESULTS.md)
 //	payload   where the bytes of messages are, in memory or on disk, and their compression
 //	topic     subscriptions, and the copies that a publish makes
 //	document  stored configuration: channels with their claims and marks, schedules, and API keys

@@ -90,6 +90,8 @@ type Job struct {
 
 	ToNumber uint64 // the number of the target queue
 	Through  uint64 // the number of the last message that the job has examined
+	// ThroughFinished is like Through, for the finished messages that a purge removes after the others.
+	ThroughFinished uint64 `json:"-"`
 
 	ToOrigin         bool   `json:",omitempty"` // each message returns to the queue of its [Origin] (a redrive)
 	PerSecond        uint32 `json:",omitempty"`
@@ -150,6 +152,9 @@ func (j *Job) digest() uint64 {
 	}
 	if j.Blocked > 0 {
 		h = h.word(j.Blocked)
+	}
+	if j.ThroughFinished > 0 {
+		h = h.word(j.ThroughFinished)
 	}
 	if j.IncludeLater {
 		h = h.flag(j.IncludeLater)
@@ -390,7 +395,7 @@ func (m *Machine) readJobs(nowMs int64, query *Query, a *QueryResult) {
 		if query.Name == "" || query.Name == j.ID {
 			// Hide the job's scan position from readers, because it depends on how many expired messages the
 			// machine has removed so far.
-			j.Through = 0
+			j.Through, j.ThroughFinished = 0, 0
 			j.Credit, j.CreditAtMs = 0, 0
 			a.Jobs = append(a.Jobs, j)
 		}

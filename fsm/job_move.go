@@ -10,7 +10,7 @@ func (q *queue) moveTo(to *queue, number uint64, x message, nowMs int64, deadLet
 	if c, ok := q.copyOf(number); ok {
 		to.addCopy(to.nextMessage, c)
 	}
-	move := departure{EndedMoved, nowMs, MessageID{to.number, to.nextMessage}}
+	move := departure{how: EndedMoved, atMs: nowMs, to: MessageID{to.number, to.nextMessage}}
 	if deadLetter {
 		move.how = EndedDeadLettered
 	}
@@ -22,7 +22,7 @@ func (q *queue) moveTo(to *queue, number uint64, x message, nowMs int64, deadLet
 	}
 	to.forgetExpiredTenants(nowMs)
 	moved := message{payload: x.payload, group: x.group, createdAtMs: nowMs, firstVisibleMs: visibleMs, dueMs: visibleMs, state: StateVisible, priority: x.priority}
-	outdated := to.hasNewerThan(x.group, birth, nowMs)
+	newer, outdated := to.newerThan(x.group, birth, nowMs)
 	if outdated {
 		to.insert(to.nextMessage, moved, tenant, text, placed, origin)
 	} else {
@@ -34,7 +34,7 @@ func (q *queue) moveTo(to *queue, number uint64, x message, nowMs int64, deadLet
 	to.keepID(to.nextMessage, stableID)
 	if outdated {
 		stored, _ := to.messages.get(to.nextMessage)
-		to.remove(to.nextMessage, stored, to.countReplaced(nowMs))
+		to.remove(to.nextMessage, stored, to.countReplaced(newer, nowMs))
 	}
 	to.nextMessage++
 	to.totals.Added++
@@ -53,7 +53,8 @@ func (m *Machine) moveOrSkip(sp *spool, q *queue, j *Job, number uint64, x messa
 		}
 	}
 	name := j.To
-	if origin := q.origin(number); j.ToOrigin && origin != nil {
+	origin := q.origin(number)
+	if j.ToOrigin && origin != nil {
 		name = origin.Queue
 	}
 	hasTarget, isLeased := name != q.name && m.acceptsMoves(sp.name, name), x.state == StatePending
@@ -71,6 +72,9 @@ func (m *Machine) moveOrSkip(sp *spool, q *queue, j *Job, number uint64, x messa
 		j.Credit -= messageCredit
 	}
 	to, _ := m.find(sp, name)
+	if origin != nil && origin.DeadLettered {
+		m.noteRedrive(sp, origin, q.tenants.name(x.tenant), MessageID{to.number, to.nextMessage})
+	}
 	q.moveTo(to, number, x, m.nowMs, false)
 	m.done(sp, to)
 	j.Done++

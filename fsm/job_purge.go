@@ -80,7 +80,7 @@ func (q *queue) nextBesidePurges(nowMs int64) (number uint64, ok bool) {
 
 // discardFor discards one message of the purge j.
 func (q *queue) discardFor(j *Job, number uint64, x message, nowMs int64) {
-	q.remove(number, x, departure{how: EndedDiscarded, atMs: nowMs})
+	q.remove(number, x, departure{how: EndedDiscarded, atMs: nowMs, purged: true})
 	q.totals.Discarded++
 	j.Done++
 }

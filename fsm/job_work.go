@@ -99,6 +99,9 @@ func (m *Machine) workPiece(sp *spool, q *queue, j *Job, n int) (more bool) {
 			q.discardFor(j, number, x, m.nowMs)
 		}
 	}
+	if !more && q.keepsResults() && j.purgesFinished() {
+		return q.purgeFinished(j, n)
+	}
 	return more
 }
 

@@ -47,6 +47,9 @@ func (m *Machine) catchUpFor(c *Command) bool {
 	case OpPurge:
 		return !ok || m.catchUpQueue(q.number, func() bool { return false })
 	case OpWork:
+		if ok && q.keepsResults() { // A message that expires behind a purge would leave a row.
+			return m.catchUpQueue(q.number, func() bool { return false })
+		}
 		return !ok || m.finishRestart(q.number)
 	case OpRecover:
 		return m.finishRestart(c.Token.Queue)

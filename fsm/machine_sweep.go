@@ -14,6 +14,7 @@ const (
 	leaseEnds
 	windowEnds
 	attemptWindowEnds
+	resultEnds
 	restartContinues // not an expiry, but likewise work that no result waits for; see [Restart]
 )
 
@@ -38,6 +39,11 @@ func (q *queue) nextDue() expiry {
 	if c := &q.invocations.claims; c.len() > 0 {
 		if atMs := c.oldestMs + q.attemptWindowMs(); atMs < next.atMs {
 			next = expiry{atMs, attemptWindowEnds}
+		}
+	}
+	if q.keepsResults() {
+		if atMs := q.archive.firstToExpire().atMs; atMs < next.atMs {
+			next = expiry{atMs, resultEnds}
 		}
 	}
 	return next
@@ -66,6 +72,8 @@ func (q *queue) sweep(nowMs int64, limit int) int {
 			done += q.claims.popSimultaneous(limit-done) - 1
 		case attemptWindowEnds:
 			q.invocations.pop()
+		case resultEnds:
+			q.archive.forget(q.archive.firstToExpire().number)
 		case restartContinues:
 			q.continueRestart()
 		}

@@ -10,6 +10,7 @@ const (
 	receiptBytes    = 128
 	reasonBytes     = 64
 	movedBytes      = 240
+	outputBytes     = 80 // not including its text
 	callBytes       = 200
 	scheduleBytes   = 700 // with what the leader keeps to run it, but without its document
 )
@@ -32,6 +33,11 @@ func (c *Command) Footprint() int {
 		size = c.Len()*messageBytes + c.DataBytes()
 	case c.Op == OpAckMany:
 		size = c.Len() * receiptBytes
+		if c.HasResult {
+			size += c.Len()*outputBytes + c.DataBytes()
+		}
+	case c.hasOutput():
+		size = outputBytes + c.DataBytes()
 	case c.Op == OpPutDocument && c.Kind == ScheduleDocument:
 		size = scheduleBytes + c.DataBytes()
 	case c.Adds(), c.Op == OpAckAndSend:

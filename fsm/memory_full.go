@@ -65,8 +65,11 @@ func (f *FullNode) Advice() string {
 	return advice
 }
 
-// Stores reports whether the command needs room on the nodes: it [Command.Adds], or is an ack-and-send.
-func (c *Command) Stores() bool { return c.Adds() || c.Op == OpAckAndSend }
+// Stores reports whether the command needs room on the nodes: it [Command.Adds] or [Command.Exchanges].
+func (c *Command) Stores() bool { return c.Adds() || c.Exchanges() }
+
+// Exchanges reports whether the command stores something in place of a message that it acks.
+func (c *Command) Exchanges() bool { return c.Op == OpAckAndSend || c.HasResult }
 
 // Adds reports whether the command's purpose is to add state. It reports false for a command that also
 // removes something, and for the nodes' own records (a [KeyStoresDocument] or a [DeclarationsDocument]).
@@ -74,7 +77,7 @@ func (c *Command) Stores() bool { return c.Adds() || c.Op == OpAckAndSend }
 // space.
 func (c *Command) Adds() bool {
 	switch c.Op {
-	case OpSend, OpSendInOrder, OpSendMany, OpClaim, OpClaimAndSend, OpMarkAndSend, OpCreateQueue, OpCreateSpool, OpCreateTopic, OpSubscribe:
+	case OpSend, OpSendInOrder, OpSendMany, OpClaim, OpClaimAndSend, OpMarkAndSend, OpCreateQueue, OpCreateSpool, OpCreateTopic, OpSubscribe, OpReport:
 		return true
 	case OpPutDocument:
 		return c.Kind != APIKeyDocument && c.Kind != KeyStoresDocument && c.Kind != DeclarationsDocument
@@ -84,8 +87,7 @@ func (c *Command) Adds() bool {
 	return false
 }
 
-// Grows reports whether c would make the state larger. Call it only for an OpAckAndSend, or for a command
-// for which [Command.Adds] is true.
+// Grows reports whether c would make the state larger. Call it only for a command that [Command.Stores].
 //
 // A command does not grow the state if it is a repeat, if it replaces something at least as large, or if
 // it will be rejected anyway. For an OpSendInOrder, Grows examines only the first send, because rejecting
@@ -124,6 +126,8 @@ func (m *Machine) Grows(nowMs int64, c *Command) bool {
 		x, ok := q.messages.get(c.Token.Message)
 		copies, to := m.receivers(c, nowMs)
 		return ok && (copies > 1 || copies == 1 && m.shared.multiplies(q, c.Token.Message, to) || c.outgrows(x.payload) || c.Keyed && m.addsKey(nowMs, c))
+	case OpAck, OpReport:
+		return m.outputGrows(c)
 	case OpClaim, OpClaimAndSend:
 		ch, ok := m.channels.Get(c.Name)
 		if !ok {

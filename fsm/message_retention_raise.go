@@ -55,7 +55,7 @@ func (m *Machine) raisesLimitAtOnce(sp *spool, limit uint32) bool {
 		return false
 	}
 	for _, number := range sp.queues.Values() {
-		if q, _ := m.queues.Get(number); !q.canRaise() {
+		if q, _ := m.queues.Get(number); !q.canRaise() || q.keepsResults() {
 			return false
 		}
 	}

@@ -2,9 +2,9 @@ package fsm
 
 import "github.com/spoolraft/spoolraft/fsm/internal/table"
 
-// holder is what payloads are stored under: a [queue], by message number, or a topic's [pool], by publish
-// number. Queues and topics draw their numbers from one sequence, so a [MessageID] can name a payload of
-// either, and the code that spills, checks, repairs and compacts payloads need not tell them apart.
+// holder is what payloads are stored under: a [queue], by message number, a topic's [pool], by publish
+// number, or the pool of a queue's [outputs]. Each has a number of its own, so a [MessageID] can name a payload of
+// any, and the code that spills, checks, repairs and compacts payloads need not tell them apart.
 type holder interface {
 	held() *payloadStore
 	storedAt(number uint64) (payloadLayout, bool)
@@ -22,6 +22,9 @@ type holder interface {
 func (m *Machine) holder(number uint64) (holder, bool) {
 	if p := m.shared.pool(number); p != nil {
 		return p, true
+	}
+	if q, ok := m.outputsOf(number); ok {
+		return &q.archive.outputs.pool, true
 	}
 	return m.queues.Get(number)
 }
@@ -47,19 +50,29 @@ func (m *Machine) holders(from uint64, yield func(uint64, holder) bool) {
 		more = poolsBefore(number) && (q.topic != nil || yield(number, q))
 		return more
 	})
-	poolsBefore(m.nextQueue)
+	if !poolsBefore(m.nextQueue) {
+		return
+	}
+	m.queues.Ascend(max(from, outputHolder)-outputHolder, func(number uint64, q *queue) bool {
+		return !q.keepsResults() || yield(number+outputHolder, &q.archive.outputs.pool)
+	})
 }
 
 // changePayloads calls change with the payloads of a holder, if that exists.
 func (m *Machine) changePayloads(number uint64, change func(*payloadStore)) {
 	if m.shared.pool(number) != nil {
 		m.shared.change(number, func(p *pool) { change(&p.payloads) })
-	} else if q, ok := m.queues.Get(number); ok {
-		q = m.own(q)
-		change(&q.payloads)
-		sp, _ := m.spools.Get(q.spool)
-		m.count(m.ownSpool(sp), q, q.counts())
+		return
 	}
+	if _, ok := m.holder(number); !ok {
+		return
+	}
+	q, _ := m.queues.Get(number % outputHolder)
+	q = m.own(q)
+	owned, _ := m.holder(number)
+	change(owned.held())
+	sp, _ := m.spools.Get(q.spool)
+	m.count(m.ownSpool(sp), q, q.counts())
 }
 
 func (q *queue) held() *payloadStore { return &q.payloads }

@@ -22,7 +22,7 @@ type shared struct {
 	dropped []droppedCopies
 }
 
-// pool holds the shared payloads of one topic, which may have been deleted.
+// pool holds the shared payloads of one topic, which may have been deleted, or the [outputs] of one queue.
 type pool struct {
 	payloads payloadStore
 	rows     table.Table[poolRow, struct{}]
@@ -32,6 +32,10 @@ type pool struct {
 type poolRow [4]uint64
 
 const poolTime, poolUsers = 2, 3
+
+func newPoolRow(number uint64, x payloadLayout, atMs int64) poolRow {
+	return poolRow{number, uint64(x.text())<<32 | uint64(x.sum), uint64(atMs)}
+}
 
 func (r *poolRow) stored() payloadLayout {
 	return payloadLayout{bytes: uint32(r[1] >> 32), sum: uint32(r[1])}
@@ -77,7 +81,7 @@ func (s *shared) change(topic uint64, f func(*pool)) {
 // add stores a payload without users. Its number must be the highest of its topic.
 func (s *shared) add(id MessageID, atMs int64, x payloadLayout, text string, placed *Placed) {
 	s.change(id.Queue, func(p *pool) {
-		p.rows.Set(&poolRow{id.Message, uint64(x.text())<<32 | uint64(x.sum), uint64(atMs)}, struct{}{})
+		p.rows.Set(new(newPoolRow(id.Message, x, atMs)), struct{}{})
 		p.payloads.add(id.Message, atMs, text, placed)
 	})
 }
@@ -90,11 +94,15 @@ func (s *shared) use(id MessageID, users int) {
 			p.rows.Set(&r, struct{}{})
 			return
 		}
-		p.rows.Remove(table.Key{First: id.Message})
-		p.payloads.remove(id.Message, r.stored(), func(number uint64) bool {
-			_, ok := p.row(number)
-			return ok
-		})
+		p.remove(&r)
+	})
+}
+
+func (p *pool) remove(r *poolRow) {
+	p.rows.Remove(table.Key{First: r[0]})
+	p.payloads.remove(r[0], r.stored(), func(number uint64) bool {
+		_, ok := p.row(number)
+		return ok
 	})
 }
 

@@ -161,7 +161,7 @@ func (i *Image) Payload(want *Stored) (text string, placed *Placed, ok bool) {
 // QueueOf returns the names of a message's spool and queue, which are empty if the queue does
 // not exist.
 func (m *Machine) QueueOf(id MessageID) (spool, queue string) {
-	if q, ok := m.queues.Get(id.Queue); ok {
+	if q, ok := m.queues.Get(id.Queue % outputHolder); ok {
 		return q.spool, q.name
 	}
 	return "", ""
@@ -170,6 +170,10 @@ func (m *Machine) QueueOf(id MessageID) (spool, queue string) {
 // Drop discards a message whose payload is lost. It changes the state without a log entry, so it may be
 // used only to prepare the initial state of a new cluster.
 func (m *Machine) Drop(id MessageID) {
+	if id.IsOutput() {
+		m.dropOutput(id)
+		return
+	}
 	q, ok := m.queues.Get(id.Queue)
 	if !ok {
 		return

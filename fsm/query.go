@@ -94,6 +94,10 @@ type Stats struct {
 	// day. It is false before log version [UngroupedTimes].
 	UngroupedLongAgo bool `json:",omitempty"`
 
+	// Finished counts the finished messages that are kept, and OutputBytes the bytes of results and progress. Total and
+	// DataBytes leave them out, but a spool's usage does not.
+	Finished, OutputBytes uint64 `json:",omitempty"`
+
 	// WaitingConsumers counts long polls. Long polls are not replicated, so the leader fills in this field.
 	WaitingConsumers uint64 `json:",omitempty"`
 }
@@ -191,7 +195,10 @@ const (
 	// QueryReasons ranks the failure reasons among the first messages. With ByReason, it counts all matches instead.
 	QueryReasons QueryKind = 21 // Queue, State, Tenant, ByReason, Limit -> Reasons, More
 
-	lastQuery = QueryReasons
+	// QueryFinished lists the finished messages that a queue keeps, newest first.
+	QueryFinished QueryKind = 22 // Queue, Tenant, Stage, Limit, AfterMs, AfterMessage -> Finished, More
+
+	lastQuery = QueryFinished
 )
 
 // Query asks for a part of the state.
@@ -233,6 +240,9 @@ type Query struct {
 
 	ByReason ReasonFilter `json:",omitzero"`
 
+	Stage   Stage `json:",omitempty"` // 0: all
+	AfterMs int64 `json:",omitempty"` // the [Finished.KeptFromMs] of AfterMessage
+
 	Permit Permit `json:",omitzero"` // see [Permits]
 
 	// Abandoned reports whether the caller has stopped waiting. If it returns true, the query ends early with
@@ -252,6 +262,9 @@ func (q *Query) fills(items, bytes int) bool {
 func (q *Query) Needs() Version {
 	if q.Kind > lastQuery {
 		return LastVersion + 1
+	}
+	if q.Kind == QueryFinished {
+		return Results
 	}
 	if q.Kind == QueryReasons {
 		return ReasonJobs
@@ -300,6 +313,8 @@ type QueryResult struct {
 	Diagnosis *Diagnosis    `json:",omitempty"`
 	Search    PayloadSearch `json:",omitzero"`
 	Reasons   Reasons       `json:",omitzero"`
+
+	Finished []ListedFinished `json:",omitempty"`
 
 	placed *Placed // the payload's location, if it is not loaded
 }

@@ -49,6 +49,8 @@ func (m *Machine) Read(nowMs int64, q Query) QueryResult {
 			m.searchPayloads(nowMs, &q, &a)
 		case QueryReasons:
 			m.readReasons(nowMs, &q, &a)
+		case QueryFinished:
+			m.readFinished(nowMs, &q, &a)
 		case QueryInspect:
 			m.inspect(nowMs, &q, &a)
 		case QueryTenants:
@@ -145,6 +147,8 @@ func (q *queue) stats(nowMs int64) Stats {
 		SampledAtMs: nowMs, StartedAtMs: q.createdAtMs, AsOf: q.point(nowMs),
 	}
 	s.Delayed = uint64(q.messages.waiting()) - s.Visible
+	used := q.usage()
+	s.Finished, s.OutputBytes = used.finished, used.outputBytes
 	if _, oldest, ok := q.messages.min(); ok {
 		s.OldestMs = oldest.createdAtMs
 	}
@@ -200,6 +204,8 @@ func (s *Stats) Add(o *Stats) {
 	s.Pending += o.Pending
 	s.Failed += o.Failed
 	s.Exhausted += o.Exhausted
+	s.Finished += o.Finished
+	s.OutputBytes += o.OutputBytes
 	s.Unavailable += o.Unavailable
 	s.DedupKeys += o.DedupKeys
 	s.Groups += o.Groups

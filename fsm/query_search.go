@@ -104,7 +104,7 @@ func (s *search) follow(start MessageID) {
 	for q, ok := s.queueOf(id); ok; {
 		f := q.found(id.Message, s.nowMs)
 		if q.rules >= Trails && !q.messages.has(id.Message) {
-			f.Ended = q.trail.outcome(id.Message)
+			f.Ended = q.ending(id.Message)
 		}
 		ended = f.State != AnyState || f.Ended.How != 0 && !f.Ended.How.moves()
 		if ok = f.Ended.How.moves(); ok {
@@ -124,6 +124,17 @@ func (s *search) follow(start MessageID) {
 		s.lost[start], s.lost[id] = len(s.paths), len(s.paths)
 	}
 	s.paths = append(s.paths, path)
+}
+
+// ending returns what became of a message that the queue no longer has. The archive knows of acks that the trail
+// has forgotten.
+func (q *queue) ending(number uint64) Ended {
+	if q.keepsResults() {
+		if f, _ := q.archive.get(number); f.Stage == StageSucceeded || f.Stage == StageContinued {
+			return Ended{How: EndedAcked}
+		}
+	}
+	return q.trail.outcome(number)
 }
 
 // scan completes the paths that break off, and returns the stored copies of the publishes.

@@ -27,6 +27,10 @@ type queue struct {
 	untoldExpiries uint64 // deletions that [Machine.count] has yet to pass on to [Machine.Expired]; not part of the replicated state
 	totals         Totals
 
+	archive       *archive    // nil unless the queue keeps results
+	outputCount   uint64      // the number of the latest output, which outlasts the archive
+	untoldEndings []MessageID // like untoldExpiries, for [Machine.JustEnded]
+
 	messages  messageStore
 	payloads  payloadStore
 	leases    timeline // pending messages whose lease can expire, ordered by that expiry
@@ -143,6 +147,10 @@ func (q *queue) clearMessages() {
 	q.sheltered, q.restart = newTimeline(q.epoch), Restart{}
 	q.ranked, q.prioritized = newRanking(q.epoch), 0
 	q.dataBytes, q.content, q.lateCount, q.spared = 0, 0, 0, 0
+	if q.keepsResults() {
+		q.archive = newArchive(q.epoch, q.archive.retentionMs)
+		q.tellAll()
+	}
 }
 
 func (q *queue) clearKeys() { q.claims, q.invocations = newDedupClaims(), newInvocations() }
@@ -163,6 +171,7 @@ func (q *queue) fork(epoch uint64) *queue {
 	c.copies, c.topic, c.trail = q.copies.Fork(epoch), q.topic.fork(), q.trail.fork(epoch)
 	c.lostCopies = q.lostCopies.fork(epoch)
 	c.jobs = q.jobs.fork()
+	c.archive = q.archive.fork(epoch)
 	c.groups, c.tenants, c.keyed = q.groups.fork(epoch), q.tenants.fork(epoch), q.keyed.fork()
 	c.claims, c.invocations = q.claims.fork(epoch == imageEpoch), q.invocations.fork(epoch == imageEpoch)
 	return &c
@@ -214,6 +223,12 @@ func (q *queue) digest() uint64 {
 	}
 	if q.lostCopies.rows.Len() > 0 {
 		h = h.word(q.lostCopies.content)
+	}
+	if q.outputCount > 0 {
+		h = h.word(q.outputCount)
+	}
+	if q.keepsResults() {
+		h = h.word(q.archive.content + q.archive.outputs.content)
 	}
 	if q.ids.From > 0 {
 		h = h.word(q.ids.From)
@@ -281,6 +296,9 @@ func (q *queue) replaceGranted(number uint64, old, x message, grantedMs int64) m
 	if x.state != StatePending {
 		q.keyed.remove(number)
 	}
+	if x.state == StateFailed {
+		q.tell(number)
+	}
 	q.index(number, x)
 	return x
 }
@@ -317,6 +335,9 @@ func (q *queue) remove(number uint64, x message, d departure) {
 func (q *queue) removeOutsideGroups(number uint64, x message, d departure) {
 	if d.how != EndedAcked && q.rules >= Trails {
 		q.trail.record(number, d)
+	}
+	if q.keepsResults() {
+		q.keepFinished(number, &x, d)
 	}
 	if x.tenant != 0 {
 		q.tenants.remove(number, &x)

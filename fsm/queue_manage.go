@@ -44,6 +44,7 @@ func (m *Machine) createQueue(sp *spool, c *Command) Result {
 	q := m.newQueue(m.nextQueue, sp.name, c.Queue, m.nowMs)
 	q.settings = m.patched(m.defaults, c.Patch)
 	q.retentionMs = retentionMs(sp, &q.settings)
+	q.applyResultRetention(sp)
 	q.writeMetadata(c)
 	m.nextQueue++
 	m.queues.Set(q.number, q)
@@ -80,6 +81,7 @@ func (m *Machine) updateQueue(sp *spool, c *Command) Result {
 	}
 	q.setRetention(retentionMs(sp, &next), m.nowMs)
 	q.settings = next
+	q.applyResultRetention(sp)
 	q.writeMetadata(c)
 	m.done(sp, q)
 	return Result{Queue: q.info()}
@@ -88,12 +90,14 @@ func (m *Machine) updateQueue(sp *spool, c *Command) Result {
 // changesExpiry reports whether new settings change when a stored message expires, or what becomes of it then.
 func (q *queue) changesExpiry(next Settings) bool {
 	redirectsSpared := q.spared > 0 && next.DeadLetterQueue != q.settings.DeadLetterQueue
-	return next.RetentionSeconds != q.settings.RetentionSeconds || next.DeadLetterExpired != q.settings.DeadLetterExpired || redirectsSpared
+	changesRetention := next.RetentionSeconds != q.settings.RetentionSeconds || next.ResultRetentionSeconds != q.settings.ResultRetentionSeconds
+	return changesRetention || next.DeadLetterExpired != q.settings.DeadLetterExpired || redirectsSpared
 }
 
 // checkPatch checks the settings whose validity depends on the spool or on the current settings.
 func (m *Machine) checkPatch(sp *spool, p Patch, current Settings) Result {
-	if limit := sp.quotas.MaxRetentionSeconds; limit > 0 && p.Set&FieldRetention != 0 && p.To.RetentionSeconds > limit {
+	asked := p.AppliedTo(Settings{})
+	if limit := sp.quotas.MaxRetentionSeconds; limit > 0 && max(asked.RetentionSeconds, asked.ResultRetentionSeconds) > limit {
 		return Result{Code: CodeRetentionLimit, Max: uint64(limit)}
 	}
 	if name := p.To.DeadLetterQueue; p.Set&FieldDeadLetterQueue != 0 && name != "" {

@@ -54,6 +54,9 @@ type Settings struct {
 	// Coalesce requires a DeadLetterQueue, so that a failed message leaves its group. It cannot change after the
 	// queue's creation.
 	Coalesce Coalescing `json:",omitempty"`
+
+	// ResultRetentionSeconds is how long the queue keeps the status and the result of a finished message.
+	ResultRetentionSeconds uint32 `json:",omitempty"`
 }
 
 // DefaultSettings returns the settings of a new queue, unless [AdoptRules] has given the cluster newer
@@ -83,6 +86,7 @@ const (
 	FieldDeadLetterExpired
 	FieldTenantConcurrency
 	FieldCoalesce
+	FieldResultRetention
 
 	// baseFields are the settings of [BaseVersion].
 	baseFields = FieldLeaseTimeout | FieldMaxRetries | FieldDedupWindow | FieldRetention | FieldRecvRateLimit
@@ -115,6 +119,8 @@ var settingTable = []Setting{
 		accessor: at(func(s *Settings) *uint32 { return &s.TenantConcurrency })},
 	{Name: "coalesce", Field: FieldCoalesce, Since: Coalescence,
 		accessor: at(func(s *Settings) *Coalescing { return &s.Coalesce })},
+	{Name: "resultRetentionSeconds", Field: FieldResultRetention, Since: Results, Max: MaxRetentionSeconds,
+		accessor: at(func(s *Settings) *uint32 { return &s.ResultRetentionSeconds })},
 }
 
 // settings adds a queue's settings to the hash. It runs for every command, so it reads the fields directly
@@ -132,6 +138,9 @@ func (h digest) settings(s *Settings) digest {
 	}
 	if s.Coalesce != 0 {
 		h = h.word(4).word(uint64(s.Coalesce))
+	}
+	if s.ResultRetentionSeconds > 0 {
+		h = h.word(5).word(uint64(s.ResultRetentionSeconds))
 	}
 	if s.Paused {
 		h = h.word(1)

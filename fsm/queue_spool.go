@@ -115,6 +115,7 @@ func (m *Machine) setQuotas(sp *spool, quotas Quotas, suspended bool) {
 		q, _ := m.queues.Get(number)
 		q = m.own(q)
 		q.setRetention(retentionMs(sp, &q.settings), m.nowMs)
+		q.applyResultRetention(sp)
 		m.done(sp, q)
 	}
 }
@@ -220,7 +221,10 @@ type spool struct {
 }
 
 // usage holds the amounts that a spool's quotas limit.
-type usage struct{ messages, dataBytes, keys uint64 }
+type usage struct {
+	messages, dataBytes, keys uint64
+	finished, outputBytes     uint64 // the parts of messages and dataBytes that archives hold
+}
 
 func newSpool(epoch uint64, name string) *spool {
 	return &spool{
@@ -258,6 +262,8 @@ func (sp *spool) count(q *queue, now usage) {
 	sp.messages += now.messages - was.messages
 	sp.dataBytes += now.dataBytes - was.dataBytes
 	sp.keys += now.keys - was.keys
+	sp.finished += now.finished - was.finished
+	sp.outputBytes += now.outputBytes - was.outputBytes
 	*was = now
 }
 

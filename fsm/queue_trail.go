@@ -29,6 +29,11 @@ type departure struct {
 	how  Ending
 	atMs int64
 	to   MessageID // the new id, if the message has moved
+
+	// Only a queue that keeps results records these.
+	next      MessageID // what an ack-and-send has stored, or the replacement
+	continues bool      // next is the message's next stage
+	purged    bool
 }
 
 func (m *Machine) ends(how Ending) departure { return departure{how: how, atMs: m.nowMs} }

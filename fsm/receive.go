@@ -91,7 +91,7 @@ func (q *queue) granted(nowMs int64) Result {
 	if q.rules < DeliveryOptions {
 		return Result{}
 	}
-	return Result{AtMs: nowMs, Backoff: q.settings.RetryBackoff != Backoff{}}
+	return Result{AtMs: nowMs, Backoff: q.settings.RetryBackoff != Backoff{}, Keeps: q.keepsResults()}
 }
 
 // response holds the terms of one receive while [queue.deliver] collects its messages.

@@ -92,14 +92,26 @@ func (m *Machine) peekDestination(c *Command, nowMs int64) (*queue, bool) {
 	return m.peek(c.Spool, c.Queue, nowMs)
 }
 
+// usageFor returns the usage by which the quotas judge a command. Results hold back only producers, or a
+// pipeline could not drain a full spool.
+func (sp *spool) usageFor(c *Command) usage {
+	used := sp.usage
+	if c.Op == OpAckAndSend {
+		used.messages -= used.finished
+		used.dataBytes -= used.outputBytes
+	}
+	return used
+}
+
 // checkQuotas checks whether the spool's quotas allow a send that stores the given number of copies.
 func (sp *spool) checkQuotas(c *Command, copies uint64, less freed) Result {
 	full := func(kind QuotaKind, limit, with uint64) bool { return limit > 0 && with > limit }
 	quotas := &sp.quotas
+	used := sp.usageFor(c)
 	switch {
-	case copies > 0 && full(QuotaMessages, quotas.MaxMessages, sp.messages-less.messages+copies):
+	case copies > 0 && full(QuotaMessages, quotas.MaxMessages, used.messages-less.messages+copies):
 		return Result{Code: CodeSpoolFull, Quota: QuotaMessages, Max: quotas.MaxMessages}
-	case copies > 0 && full(QuotaDataBytes, quotas.MaxDataBytes, sp.dataBytes-less.dataBytes+copies*uint64(c.sentBytes())):
+	case copies > 0 && full(QuotaDataBytes, quotas.MaxDataBytes, used.dataBytes-less.dataBytes+copies*uint64(c.sentBytes())):
 		return Result{Code: CodeSpoolFull, Quota: QuotaDataBytes, Max: quotas.MaxDataBytes}
 	case c.Keyed && full(QuotaDedupKeys, quotas.MaxDedupKeys, sp.keys+1):
 		return Result{Code: CodeSpoolFull, Quota: QuotaDedupKeys, Max: quotas.MaxDedupKeys}
@@ -168,7 +180,7 @@ func (m *Machine) ackAndSend(sp *spool, c *Command) Result {
 		return r
 	}
 	from.chargeJob(&x, m.nowMs)
-	from.remove(c.Token.Message, x, m.ends(EndedAcked))
+	from.remove(c.Token.Message, x, departure{how: EndedAcked, atMs: m.nowMs, next: MessageID{to.number, to.nextMessage}, continues: to.topic == nil})
 	from.countAck(&x)
 	r = m.enqueue(to, c)
 	m.done(sp, from)

@@ -56,7 +56,7 @@ func (q *queue) insertLatest(number uint64, x message, group, tenant, text strin
 	q.watchReplacement(group, last, &old, number, nowMs)
 	q.addToTenant(number, &x, tenant) // The tenant must not lose its account with old, which may be its only message.
 	q.replaceLastOfGroup(last, &old, number, &x)
-	q.removeOutsideGroups(last, old, q.countReplaced(nowMs))
+	q.removeOutsideGroups(last, old, q.countReplaced(number, nowMs))
 	q.insertOutsideGroups(number, x, text, placed, origin)
 }
 
@@ -80,18 +80,18 @@ func (q *queue) ungroupedLongAgo(total uint64, nowMs int64) bool {
 	return !holdsOne && !deliveredLately
 }
 
-// hasNewerThan reports whether a coalescing queue holds a later send of a group. A message that is moved here,
+// newerThan returns the later send of a group that a coalescing queue holds, if it holds one. A message that is moved here,
 // as by a redrive, must not undo that.
-func (q *queue) hasNewerThan(group *Fingerprint, born Birth, nowMs int64) bool {
+func (q *queue) newerThan(group *Fingerprint, born Birth, nowMs int64) (uint64, bool) {
 	last, x, ok := q.lastToCoalesce(group, nowMs)
-	return ok && born.before(q.birth(last, &x))
+	return last, ok && born.before(q.birth(last, &x))
 }
 
-// countReplaced counts a replaced message, and returns its ending.
-func (q *queue) countReplaced(nowMs int64) departure {
+// countReplaced counts a message that the one with the given number has replaced, and returns its ending.
+func (q *queue) countReplaced(by uint64, nowMs int64) departure {
 	q.totals.Replaced++
 	q.totals.Discarded++
-	return departure{how: EndedReplaced, atMs: nowMs}
+	return departure{how: EndedReplaced, atMs: nowMs, next: MessageID{q.number, by}}
 }
 
 // lastToCoalesce returns the last unexpired message of a group, if the queue coalesces.

@@ -17,8 +17,9 @@ func (m *Machine) mayOverdraw(sp *spool, to *queue, c *Command, copies uint64, l
 		return false
 	}
 	size, queues := uint64(c.sentBytes()), uint64(sp.queues.Len())
-	messages := amount{sp.quotas.MaxMessages, sp.messages, sp.messages - less.messages + copies}
-	bytes := amount{sp.quotas.MaxDataBytes, sp.dataBytes, sp.dataBytes - less.dataBytes + copies*size}
+	used := sp.usageFor(c)
+	messages := amount{sp.quotas.MaxMessages, used.messages, used.messages - less.messages + copies}
+	bytes := amount{sp.quotas.MaxDataBytes, used.dataBytes, used.dataBytes - less.dataBytes + copies*size}
 
 	// Only a publish may deepen the overdraft. Copies that fail leave their queue short, so they need a ceiling too.
 	deepens := messages.risesBeyond(0) || bytes.risesBeyond(0)

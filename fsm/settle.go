@@ -14,7 +14,15 @@ func (m *Machine) settle(sp *spool, c *Command) Result {
 	if code != CodeOK {
 		return m.refuseToken(code, &x)
 	}
+	if c.hasOutput() && !q.keepsResults() {
+		return Result{Code: CodeResultsDisabled}
+	}
 	number, result := c.Token.Message, Result{}
+	if c.Op == OpReport {
+		m.setOutput(q, number, c.Payload)
+		m.done(sp, q)
+		return Result{}
+	}
 	if c.Op == OpRenew {
 		q.noteRenewal(&x, m.nowMs)
 	} else {
@@ -23,6 +31,9 @@ func (m *Machine) settle(sp *spool, c *Command) Result {
 	switch c.Op {
 	case OpAck:
 		q.remove(number, x, m.ends(EndedAcked))
+		if c.HasResult {
+			m.setOutput(q, number, c.Payload)
+		}
 		q.countAck(&x)
 		m.receipts.repay()
 		m.doneLater(sp, q)

@@ -10,7 +10,7 @@ import (
 	"github.com/spoolraft/spoolraft/internal/decode"
 )
 
-// TokenSort distinguishes the two kinds of token: a lease identifies one delivery of a message, and a
+// TokenSort distinguishes the kinds of token: a lease identifies one delivery of a message, and a
 // handle identifies a message without leasing it.
 type TokenSort uint8
 
@@ -18,6 +18,8 @@ type TokenSort uint8
 const (
 	Lease  TokenSort = 1
 	Handle TokenSort = 2
+	// ResultToken proves that its bearer has sent a message. No command takes it, and its Moves is 0.
+	ResultToken TokenSort = 3
 )
 
 // Token identifies a message at one point in its life. Moves is the number of state changes that the

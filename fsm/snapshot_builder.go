@@ -11,7 +11,7 @@ import (
 //   - the header
 //   - the spools
 //   - the shared payloads
-//   - each queue, followed by its messages and deduplication keys
+//   - each queue, followed by its messages, finished messages, outputs and deduplication keys
 //   - each topic, followed by its deduplication keys
 //   - each channel, followed by its deduplication keys and its read positions in sources such as Kafka
 //   - the connectors
@@ -94,6 +94,8 @@ func (b *Builder) AddQueue(r QueueRecord) error {
 	q.probation, q.restart, q.raise = r.Probation, r.Restart, r.Raise
 	q.watch, q.ungroupedGrantMs = r.Watch, r.UngroupedGrantMs
 	q.setMetadata(r.Metadata)
+	q.outputCount = r.OutputCount
+	q.applyResultRetention(sp)
 	if !q.trail.restore(&r.Trail, r.NextMessage, (*TrailRow).describesDepartures) ||
 		!q.lostCopies.restore(&TrailRecord{Rows: r.LostCopies}, r.NextMessage, (*TrailRow).describesLostCopies) {
 		return fmt.Errorf("queue %d has an impossible trail", r.Number)

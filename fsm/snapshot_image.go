@@ -22,6 +22,7 @@ func (m *Machine) Image() *Image {
 	m.epoch++ // From now on, the machine copies any data that it shares with the image before changing that data.
 	c := *m
 	c.epoch, c.checksum = imageEpoch, nil
+	c.justEnded = nil
 	c.spools, c.queues, c.due, c.working = m.spools.Copy(), m.queues.Copy(), m.due.Copy(), m.working.Copy()
 	c.channels, c.connectors, c.apiKeys, c.channelsDue = m.channels.Copy(), m.connectors.Copy(), m.apiKeys.Copy(), m.channelsDue.Copy()
 	c.keyStores = m.keyStores.Copy()
@@ -82,7 +83,7 @@ func (i *Image) sweep(q *Query) {
 	switch {
 	case q.Kind == QueryTopic, q.Kind == QueryTopics:
 		return
-	case q.Kind == QueryQueue, q.Kind == QueryMessages, q.Kind == QueryTenants, q.Kind == QueryPayloads, q.Kind == QueryReasons,
+	case q.Kind == QueryQueue, q.Kind == QueryMessages, q.Kind == QueryTenants, q.Kind == QueryPayloads, q.Kind == QueryReasons, q.Kind == QueryFinished,
 		q.Kind == QueryDiagnosis && q.Queue != "":
 		names = []string{q.Queue}
 	case q.Kind == QueryQueues && len(names) > 0:
@@ -152,7 +153,7 @@ func (s SavedQueue) Summary() QueueRecord {
 		NextMessage: q.nextMessage, RateMicros: q.rateMicros, Totals: q.totals, Jobs: q.jobs.all,
 		Changes: q.changes, LastReceiveMs: q.lastReceiveMs, Gaps: q.gaps, Metadata: q.metadata, OffsetFrom: q.ids.From,
 		UnnamedGrantMs: q.unnamedGrantMs, Schedule: q.schedule, LastSuspect: q.lastSuspect, Probation: q.probation, Restart: q.restart, Raise: q.raise,
-		Watch: q.watch, UngroupedGrantMs: q.ungroupedGrantMs, UnackedSinceMs: q.unackedSinceMs,
+		Watch: q.watch, UngroupedGrantMs: q.ungroupedGrantMs, UnackedSinceMs: q.unackedSinceMs, OutputCount: q.outputCount,
 	}
 }
 

@@ -56,6 +56,8 @@ type QueueRecord struct {
 
 	UngroupedGrantMs int64 // when a coalescing queue last delivered a message without a group, or 0
 
+	OutputCount uint64 // the number of the latest [OutputRecord]
+
 	Trail      TrailRecord
 	LostCopies []TrailRow // the copies of publishes that were discarded, expired or replaced
 }

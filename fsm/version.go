@@ -238,6 +238,9 @@ const (
 
 	// OrderedCopies adds [Sent.Copies].
 	OrderedCopies Version = 35
+
+	// Results adds [Settings.ResultRetentionSeconds], [Command.HasResult], [OpReport] and [QueryFinished].
+	Results Version = 35
 )
 
 // laterOps maps each command after [BaseVersion] to the version that introduced it.
@@ -265,6 +268,8 @@ var laterOps = [...]Version{
 
 	OpSendMany: Bundles,
 	OpAckMany:  Bundles,
+
+	OpReport: Results,
 }
 
 // Needs returns the lowest version that understands the command. That is the highest of the versions that

@@ -89,6 +89,9 @@ func appendOptions(dst []byte, c *Command, set optionSet) []byte {
 	if set&optMaxSchedules != 0 {
 		dst = binary.AppendUvarint(dst, c.Quotas.MaxSchedules)
 	}
+	if set&optResult != 0 {
+		dst = appendString(dst, c.Payload)
+	}
 	return dst
 }
 
@@ -191,6 +194,10 @@ func (d *decoder) options(c *Command) {
 	if set&optMaxSchedules != 0 {
 		c.Quotas.MaxSchedules = d.Uvarint()
 	}
+	if set&optResult != 0 {
+		c.HasResult = true
+		c.Payload = d.payload()
+	}
 	d.expect(set != 0 && set == c.options())
 }
 
@@ -229,7 +236,7 @@ func (d *decoder) orderedSends() *OrderedSends {
 // introduced. The encoding of results has no flag bit left for these fields. An extended result is
 // therefore marked by an encoded id of zero, and its real id and the new fields follow at the end.
 func (r *Result) extended() bool {
-	if r.Ungrouped || r.Suspect || r.hasIdentity() || r.hasPriorities() || r.hasSchedules() {
+	if r.Ungrouped || r.Suspect || r.Keeps || r.hasIdentity() || r.hasPriorities() || r.hasSchedules() {
 		return true
 	}
 	if r.AtMs != 0 || r.Backoff || r.Stored || r.Collision || len(r.Sent) > 0 || r.Envelope.Len() > 0 || r.Reason != "" || r.Origin != nil || r.Holder != (Owner{}) {
@@ -291,7 +298,7 @@ func appendExtension(dst []byte, r *Result) []byte {
 	}
 	if r.hasMore() {
 		dst[end] |= endsWithMore
-		dst = appendBool(dst, r.Suspect)
+		dst = appendBool(appendBool(dst, r.Suspect), r.Keeps)
 		for _, s := range r.Sent {
 			dst = binary.AppendUvarint(dst, uint64(s.Copies))
 		}
@@ -313,7 +320,7 @@ const (
 )
 
 func (r *Result) hasMore() bool {
-	return r.Suspect || slices.ContainsFunc(r.Sent, func(s Sent) bool { return s.Copies > 0 })
+	return r.Suspect || r.Keeps || slices.ContainsFunc(r.Sent, func(s Sent) bool { return s.Copies > 0 })
 }
 
 func (r *Result) hasSchedules() bool {
@@ -379,6 +386,7 @@ func (d *decoder) extension(r *Result) {
 	d.expect(r.hasSchedules() == (end&endsWithSchedules != 0))
 	if end&endsWithMore != 0 {
 		r.Suspect = d.Bool()
+		r.Keeps = d.Bool()
 		for i := range r.Sent {
 			r.Sent[i].Copies = int(d.Int63())
 		}

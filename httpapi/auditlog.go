@@ -28,7 +28,7 @@ func (c *request) audited() bool {
 	case op.command != 0:
 		return op.headers&takesHandle != 0 && c.r.Header[headerHandle] != nil
 	default:
-		return op.scope&ScopeAdmin != 0 || op.path == jobPath
+		return op.scope&ScopeAdmin != 0 || op.path == jobPath || op.name == "cancel"
 	}
 }
 

@@ -66,7 +66,7 @@ func (c *request) permit(k *apikey.Key, need Scope) *problem {
 	}
 	held := k.Scopes.WithImplied()
 	if missing := need &^ held; missing != 0 && held&c.op.orScope == 0 {
-		if c.op.orScope == ScopePeek {
+		if c.op.orScope&ScopePeek != 0 {
 			return problemNoPayloads
 		}
 		return problemScope(missing)

@@ -128,6 +128,7 @@ func (c *batchReceive) deliverAll(r *fsm.Result) error {
 	}
 	c.setRetryBackoff(r)
 	c.setCrashTerms(r)
+	c.setMaxResult(r)
 	if slices.ContainsFunc(deliveries, func(d batch.Delivery) bool { return sqs.HasFields(d.Envelope, d.Publication) }) {
 		c.set(headerSQSOmitted, "true")
 	}

@@ -31,8 +31,12 @@ func sendBatch(c *request) *problem {
 	}
 	b := c.planSends(items, &call)
 	reportsCopies := c.topic != "" && (b.ordered == nil || c.s.broker.Rules() >= fsm.OrderedCopies)
+	issuesTokens := c.issuesResultTokens()
 	return c.runBatch(b, encoding, func(item int, r *fsm.Result) batch.Result {
 		result := c.storedItem(r, reportsCopies)
+		if issuesTokens {
+			result.ResultToken = c.resultToken(r.ID)
+		}
 		result.Handle = c.handleFor(r, call.name != nil && !items[item].Keyed)
 		return result
 	})

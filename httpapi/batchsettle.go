@@ -35,6 +35,9 @@ func (c *request) planSettlements(items []batch.Settlement, repeatable bool) *ba
 	guards := c.wantsGuard()
 	for i := range items {
 		item := &items[i]
+		if int64(len(item.Payload)) > c.s.maxPayloadBytes {
+			item.Err = problemTooLarge("result or progress", c.s.maxPayloadBytes)
+		}
 		command := c.addLeased(b, i, item.Lease, item.Err)
 		if command == nil {
 			continue
@@ -42,7 +45,9 @@ func (c *request) planSettlements(items []batch.Settlement, repeatable bool) *ba
 		command.Op, command.DelaySeconds = item.Op, item.DelaySeconds
 		command.HasDelay, command.Reason = item.HasDelay && item.Op == fsm.OpNack, item.Reason
 		command.HasLease, command.LeaseSeconds = item.LeaseSeconds > 0, item.LeaseSeconds
-		command.Repeatable = repeatable && item.Op != fsm.OpRenew
+		command.Repeatable = repeatable && item.Op != fsm.OpRenew && item.Op != fsm.OpReport
+		command.Payload = item.Payload
+		command.HasResult = item.HasPayload && item.Op == fsm.OpAck
 		command.KeepRetention = item.Postpones
 		command.KeepPlace = item.Op == fsm.OpRelease && !item.Postpones && keepsPlace
 		command.Guard = item.Op == fsm.OpRenew && guards

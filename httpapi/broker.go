@@ -50,6 +50,13 @@ type Broker interface {
 	// AwaitKey is like Await, but also calls wake when another receive with the same idempotency key leases
 	// messages.
 	AwaitKey(spool, queue string, key fsm.Fingerprint, wake func()) (leave func())
+	// CatchUp waits until this node's own state has every change that was acknowledged before the call.
+	CatchUp(ctx context.Context) error
+	// Watch returns the statuses of messages in this node's own state. Until the caller calls leave, it calls wake when
+	// one of them may have ended, and when the leader changes.
+	Watch(spool string, refs []fsm.Ref, wake func()) (statuses []fsm.Status, leave func())
+	// LoadOutput reads the result or the progress of a status.
+	LoadOutput(s *fsm.Status) error
 	// EmptySpool deletes the contents of a suspended spool.
 	EmptySpool(ctx context.Context, spool string) error
 	// Read runs a linearizable query.

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -21,6 +22,13 @@ func (soleNode) Rules() fsm.Version                                        { ret
 func (soleNode) ExpectsMessage(_, _ string) bool                           { return true }
 func (soleNode) EmptySpool(context.Context, string) error                  { return errors.ErrUnsupported }
 func (soleNode) Rejection(context.Context, uint64, fsm.Command) fsm.Result { return fsm.Result{} }
+
+func (soleNode) CatchUp(context.Context) error  { return nil }
+func (soleNode) LoadOutput(s *fsm.Status) error { return s.Load() }
+
+func (soleNode) Watch(_ string, refs []fsm.Ref, _ func()) ([]fsm.Status, func()) {
+	return make([]fsm.Status, len(refs)), func() {}
+}
 
 func (soleNode) Probe(context.Context, fsm.Command) (r fsm.Result, final bool, err error) {
 	return fsm.Result{}, false, nil
@@ -128,6 +136,27 @@ func (b *localBroker) Await(spool, queue string, wake func()) (leave func()) {
 	}()
 	b.waiting <- struct{}{}
 	return func() { close(left) }
+}
+
+// Watch wakes its caller at every change.
+func (b *localBroker) Watch(spool string, refs []fsm.Ref, wake func()) (statuses []fsm.Status, leave func()) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, ref := range refs {
+		statuses = append(statuses, b.machine.Status(spool, ref))
+	}
+	left, changed := make(chan struct{}), b.changed
+	go func() {
+		select {
+		case <-changed:
+			wake()
+		case <-left:
+		}
+	}()
+	if slices.ContainsFunc(statuses, func(s fsm.Status) bool { return !s.Ended() }) {
+		b.waiting <- struct{}{}
+	}
+	return statuses, func() { close(left) }
 }
 
 func (b *localBroker) ReceiveWith(_ context.Context, c *fsm.Command) (fsm.Result, error) {

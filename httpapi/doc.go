@@ -33,7 +33,8 @@
 //	call.go                           the header that names a call, and tickets
 //	idempotency.go                    the deduplication keys that derive from Idempotency-Key
 //	export.go, provenance.go          an exported message, and what only an import may set
-//	wait.go                           long polls
+//	wait.go, sleeper.go               long polls
+//	result*.go                        waits for results, statuses, and cancellation by id
 //	queues.go, settings.go            queues; coalescing.go has their warnings about coalescing
 //	diagnosis.go, search.go           why messages wait, in the words of internal/explain, and the search in payloads
 //	listing.go, find.go, tenants.go   listings and searches; history.go has past statistics

@@ -247,7 +247,7 @@ func problemQueueReplaced(current *fsm.QueueInfo) *problem {
 
 func problemRetention(maxSeconds uint64) *problem {
 	return &problem{status: 403, kind: "retention_limit", details: map[string]any{"maxSeconds": maxSeconds},
-		message: fmt.Sprintf("The spool allows a retention of at most %d seconds, so nothing was changed. Lower retentionSeconds.", maxSeconds)}
+		message: fmt.Sprintf("The spool allows a retention of at most %d seconds, so nothing was changed. Lower retentionSeconds or resultRetentionSeconds.", maxSeconds)}
 }
 
 func problemQueueLimit(limit uint64) *problem {
@@ -295,7 +295,7 @@ func quotaName(quota fsm.QuotaKind) string {
 func problemSpoolFull(quota fsm.QuotaKind, limit uint64) *problem {
 	name := quotaName(quota)
 	return &problem{status: 507, kind: "spool_full", details: map[string]any{"limit": name, "max": limit},
-		message: fmt.Sprintf("The spool has reached its quota of %d %s, so the message was not stored. Consume messages, wait for some to expire or raise the quota, and then retry.", limit, name)}
+		message: fmt.Sprintf("The spool has reached its quota of %d %s, so the message was not stored. Consume messages, wait for some or for kept results to expire, or raise the quota, and then retry.", limit, name)}
 }
 
 // problemNodeFull returns the response for a node that has too little memory or disk space.
@@ -441,6 +441,8 @@ func problemOfCode(code fsm.Code, queue string) *problem {
 		return problemOfInput(errCoalescingNeedsTarget)
 	case fsm.CodeCoalescingFixed:
 		return problemOfInput(errCoalescingFixed)
+	case fsm.CodeResultsDisabled:
+		return problemNoResults("The queue keeps no results, so nothing was changed")
 	case fsm.CodeStaleToken:
 		return problemStaleToken
 	case fsm.CodeInvalidToken:

@@ -44,6 +44,8 @@ type statsJSON struct {
 	OldestActiveAt    string `json:"oldestActiveAt,omitempty"`
 	DeliverableSince  string `json:"deliverableSince,omitempty"`
 	FailedExpiresAt   string `json:"failedExpiresAt,omitempty"`
+	Results           uint64 `json:"results,omitempty"`
+	ResultBytes       uint64 `json:"resultBytes,omitempty"`
 	Tenants           uint64 `json:"tenants,omitempty"`
 	QuietSince        string `json:"quietSince,omitempty"`
 	UnackedSeconds    int64  `json:"unackedSeconds,omitempty"`
@@ -63,7 +65,7 @@ func statsOf(s *fsm.Stats) statsJSON {
 		WaitingReceives: s.WaitingConsumers, LastReceiveAt: format.OptionalTime(s.LastReceiveMs), OldestActiveAt: format.OptionalTime(s.OldestActiveMs),
 		DeliverableSince: format.OptionalTime(s.DeliverableSinceMs), FailedExpiresAt: format.OptionalTime(s.FailedExpiresAtMs),
 		Tenants: s.Tenants, QuietSince: format.OptionalTime(s.QuietSinceMs), UnackedSeconds: s.UnackedMs / 1000,
-		PostponedSeconds: s.Starving.PostponedMs / 1000,
+		PostponedSeconds: s.Starving.PostponedMs / 1000, Results: s.Finished, ResultBytes: s.OutputBytes,
 	}
 }
 

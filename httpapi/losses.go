@@ -36,7 +36,7 @@ func queueLosses(c *request) *problem {
 	}
 	quota, messages := result.Spools[0].Quotas.MaxRetentionSeconds, int64(q.Stats.Total)
 	have, want := LossSettings(q.Settings, quota), LossSettings(patch.AppliedTo(q.Settings), quota)
-	return c.respondLosses(loss.OfQueueUpdate(have, want, messages), loss.OfQueueDeletion(have.Window, messages))
+	return c.respondLosses(loss.OfQueueUpdate(have, want, messages), loss.OfQueueDeletion(have, messages))
 }
 
 // LossSettings returns what decides the losses of a queue in a spool with the given maximum retention.
@@ -46,6 +46,7 @@ func LossSettings(s fsm.Settings, maxRetentionSeconds uint32) loss.Queue {
 	}
 	return loss.Queue{
 		Window: int(s.DedupWindowSeconds), Retention: int(s.RetentionSeconds), DeadLetterQueue: s.DeadLetterQueue, DeadLetterExpired: s.DeadLetterExpired,
+		ResultRetention: int(s.ResultRetentionSeconds),
 	}
 }
 

@@ -32,6 +32,9 @@ const (
 	// full node has left. Every node accepts minBatchBytes, which the clients rely on.
 	batchDivisor  = 7
 	minBatchBytes = 9 << 20
+	// maxSettlementBytes is the length beyond which a body of settlements has results that could hold up renewals.
+	maxSettlementBytes = 512 << 10
+
 	// resetTimeout is how long an HTTP/2 connection may take to accept the reset of a stream.
 	resetTimeout = 2 * time.Second
 	// batchItemBytes is the memory of an item of a batch apart from its payload: its command, outcome and result, and its part of the response.
@@ -123,6 +126,9 @@ func (c *request) chargeTo(owner uint64) {
 	bodyLane := c.op.lane
 	if c.op.bodySettles {
 		bodyLane = laneSettlements
+	}
+	if bodyLane == laneSettlements && c.r.ContentLength > maxSettlementBytes {
+		bodyLane = laneAckAndSend
 	}
 	c.bodyMemory.Owner = bodyLane.of(owner)
 	c.itemMemory.Owner = bodyLane.of(owner)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/url"
 	"regexp/syntax"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -48,6 +49,10 @@ const (
 	paramReason
 	paramReasonContains
 	paramPrefix
+	paramUntil
+	paramReference
+	paramStage
+	paramAfterResult
 
 	paramCount
 )
@@ -55,11 +60,11 @@ const (
 var paramNames = [paramCount]string{
 	"waitSeconds", "handle", "mode", "uid", "match", "limit", "after", "after", "state", "tenant", "queue", "max", "to", "instance", "consistency", "id", "period",
 	"leaseSeconds", "receiveKey", "perGroup", "leasesOnly", "repeatable", "restartRetention", "after", "after", "order", "group",
-	"reason", "reasonContains", "prefix",
+	"reason", "reasonContains", "prefix", "until", "id", "state", "after",
 }
 
 // paramSet is the set of query parameters that an operation accepts.
-type paramSet uint32
+type paramSet uint64
 
 func (p param) bit() paramSet { return 1 << p }
 
@@ -116,6 +121,9 @@ type queryValues struct {
 	id          fsm.MessageID
 	stableID    bool // whether the id field holds an [fsm.StableID]
 	period      history.Period
+	untilAny    bool
+	reference   string // an id, a stable id or a result token
+	stage       fsm.Stage
 
 	leaseSeconds     int // 0 for the queue's lease timeout
 	receiveKey       string
@@ -302,6 +310,24 @@ func (q *queryValues) setFilter(p param, value string) (mistake string) {
 		if q.afterID, ok = parseID(value); value != "" && !ok {
 			return "must be a message id, such as the next field of the previous page"
 		}
+	case paramAfterResult:
+		var ok bool
+		if q.afterID, ok = parseID(value); value != "" && !ok { // It has a time in place of the queue's number.
+			return "must be the next field of the previous page"
+		}
+	case paramUntil:
+		if value != "all" && value != "any" {
+			return "must be all or any"
+		}
+		q.untilAny = value == "any"
+	case paramReference:
+		q.reference = value
+	case paramStage:
+		at := slices.Index(stageNames[fsm.StageSucceeded:fsm.StageGone], value)
+		if at < 0 {
+			return "must be succeeded, failed, cancelled, expired, replaced, continued or moved"
+		}
+		q.stage = fsm.StageSucceeded + fsm.Stage(at)
 	case paramID:
 		var ok bool
 		if stable, isUUID := sqs.ParseMessageID(value); isUUID {

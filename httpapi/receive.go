@@ -177,6 +177,7 @@ func (c *request) deliver(r *fsm.Result) error {
 	c.setMetadata(r.Envelope, r.Reason, r.Origin, r.Publication, r.Priority)
 	c.setRetryBackoff(r)
 	c.setCrashTerms(r)
+	c.setMaxResult(r)
 	c.setIdentity(format.IdentityOf(r.StableID, r.First))
 	c.noteSQSFields(r.Envelope, r.Publication)
 	if err := c.respondBody(http.StatusOK, typePayload, r.Payload); err != nil {

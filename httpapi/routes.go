@@ -135,6 +135,18 @@ var operations = []operation{
 	{name: "ack_and_send", method: http.MethodPost, path: spoolPath + "/ack-and-send", scope: ScopeSend | ScopeReceive,
 		headers: takesLease | takesTarget | takesMessage, query: paramHandle.bit() | paramRepeatable.bit(), body: bodyPayload, lane: laneAckAndSend, run: ackAndSend},
 
+	{name: "send_and_wait", method: http.MethodPost, path: queuePath + "/send-and-wait", scope: ScopeSend, headers: takesMessage,
+		query: paramWait.bit() | paramRepeatable.bit(), body: bodyPayload, run: sendAndWait},
+	{name: "progress", method: http.MethodPost, path: spoolPath + "/progress", scope: ScopeReceive, headers: takesLease,
+		body: bodyPayload, lane: laneAckAndSend, command: fsm.OpReport, run: settle},
+	{name: "ack_with_result", method: http.MethodPost, path: spoolPath + "/ack-with-result", scope: ScopeReceive, headers: takesLease,
+		query: paramRepeatable.bit(), body: bodyPayload, lane: laneAckAndSend, command: fsm.OpAck, run: settle},
+	{name: "wait", method: http.MethodPost, path: spoolPath + "/wait", scope: ScopeSend, orScope: ScopeReceive | ScopePeek,
+		query: paramWait.bit() | paramUntil.bit(), body: bodyBatch, run: waitForResults},
+	{name: "cancel", method: http.MethodPost, path: spoolPath + "/cancel", scope: ScopeReceive, orScope: ScopeSend, query: paramReference.bit(), run: cancelMessage},
+	{name: "results_list", method: http.MethodGet, path: queuePath + "/results", scope: ScopeRead,
+		query: paramStage.bit() | paramTenant.bit() | paramLimit.bit() | paramAfterResult.bit() | paramConsistency.bit(), run: listResults},
+
 	{name: "send_batch", method: http.MethodPost, path: queuePath + "/send-batch", scope: ScopeSend, query: paramHandle.bit() | paramRepeatable.bit(), body: bodyBatch, run: sendBatch},
 	{name: "receive_batch", method: http.MethodPost, path: queuePath + "/recv-batch", scope: ScopeReceive, query: paramMax.bit() | paramWait.bit() | receiveOptions | paramPerGroup.bit() | paramLeasesOnly.bit(),
 		body: bodyBatch, bodySettles: true, run: receiveBatch},

@@ -11,13 +11,19 @@ import (
 // send stores a message in the queue that the path names, or publishes it to the topic that the path
 // names.
 func send(c *request) *problem {
-	call, p := c.readCall(1)
+	command, p := c.newSend()
 	if p != nil {
 		return p
 	}
+	return c.store(command)
+}
+
+// newSend returns a send that belongs to the request's call, if it names one.
+func (c *request) newSend() (*fsm.Command, *problem) {
+	call, p := c.readCall(1)
 	command := &fsm.Command{Op: fsm.OpSend}
 	call.mark(command, 0)
-	return c.store(command)
+	return command, p
 }
 
 func ackAndSend(c *request) *problem {
@@ -27,25 +33,34 @@ func ackAndSend(c *request) *problem {
 	return c.store(&fsm.Command{Op: fsm.OpAckAndSend, Token: c.token, Repeatable: c.query.repeatable})
 }
 
-// store proposes a command that stores the body as a message, and writes the response. A
-// duplicate gets 200 and the id of the original message.
-func (c *request) store(command *fsm.Command) *problem {
+// propose completes a command that stores the body as a message, and proposes it.
+func (c *request) propose(command *fsm.Command) (fsm.Result, *problem) {
 	c.send.Payload, c.send.Trace = c.payload, c.senderTrace()
 	if p := c.checkSize(&c.send); p != nil {
-		return p
+		return fsm.Result{}, p
 	}
 	if p := c.keySend(); p != nil {
-		return p
-	}
-	if c.query.handle && !c.loadSealer() {
-		return problemNoState
+		return fsm.Result{}, p
 	}
 	command.Spool, command.Queue, command.Topic = c.spool, c.queue, c.topic
 	c.send.Fill(command)
 	result, p := c.do(command)
 	c.countDedupHit(&result)
+	return result, p
+}
+
+// store proposes a command that stores the body as a message, and writes the response. A
+// duplicate gets 200 and the id of the original message.
+func (c *request) store(command *fsm.Command) *problem {
+	if c.query.handle && !c.loadSealer() {
+		return problemNoState
+	}
+	result, p := c.propose(command)
 	if p != nil {
 		return p
+	}
+	if c.issuesResultTokens() {
+		c.set(headerResultToken, c.resultToken(result.ID))
 	}
 	c.setMessageID(result.ID)
 	if handle := c.handleFor(&result, command.Call != nil && !command.Keyed); handle != "" {

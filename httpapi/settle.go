@@ -27,7 +27,7 @@ func settle(c *request) *problem {
 		LeaseSeconds: uint32(c.query.leaseSeconds), HasLease: c.query.leaseSeconds > 0,
 		Repeatable: c.query.repeatable, RestartRetention: c.query.restartRetention, KeepRetention: c.op.name == "postpone",
 		RunNow: c.op.name == "run_now", KeepPlace: c.op.name == "release" && c.prefers(preferPlace),
-		Guard: c.op.command == fsm.OpRenew && c.wantsGuard(),
+		Guard: c.op.command == fsm.OpRenew && c.wantsGuard(), Payload: c.payload, HasResult: c.op.name == "ack_with_result",
 	})
 	if p != nil {
 		return p

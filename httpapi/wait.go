@@ -14,20 +14,12 @@ const retryPause = 20 * time.Millisecond
 
 // waiter is a long poll that has found no message and still has time to wait.
 type waiter struct {
-	c          *request
+	*sleeper
 	tryReceive func(woken bool) (fsm.Result, error)
 	deliver    func(*fsm.Result) error
 	until      time.Time
-
-	nextAt time.Time // when to retry the receive even if wake is not called
-	leave  func()    // ends the registration with the Broker
-	woken  chan struct{}
+	leave      func() // ends the registration with the Broker
 }
-
-var (
-	errGone        = errors.New("the client disconnected")
-	errRevokedWait = errors.New("another request needs the memory of the long poll")
-)
 
 // preferWaiting is the value of the Prefer header (RFC 7240) with which a receive asks to wait for a rate
 // limit instead of getting 429.
@@ -52,14 +44,11 @@ func (c *request) prefers(name string) bool {
 
 // wait turns a receive that found no message into a long poll.
 func (c *request) wait(until time.Time, tryReceive func(woken bool) (fsm.Result, error), deliver func(*fsm.Result) error) *problem {
-	w := &waiter{c: c, tryReceive: tryReceive, deliver: deliver, until: until, woken: make(chan struct{}, 1)}
+	w := &waiter{sleeper: c.newSleeper(), tryReceive: tryReceive, deliver: deliver, until: until}
 	// The request body counts against a shared memory pool. Let the pool interrupt the poll and reclaim the
 	// body's memory. Otherwise a client could hold that memory for the whole poll.
 	if c.bodyMemory.Bytes() > 0 {
 		c.bodyMemory.BeginTransfer((*responseReader)(c))
-	}
-	if !c.s.anyKey {
-		c.stopWatching = c.s.keys.Watch(c.digest, c.key, w.wake)
 	}
 	w.await()
 	return w.run()
@@ -109,20 +98,6 @@ func (w *waiter) run() *problem {
 	}
 }
 
-// sleepRevocably sleeps, and lets another request take the long poll's memory meanwhile.
-func (w *waiter) sleepRevocably() error {
-	w.c.hold.BeginWait(w)
-	err := w.sleep()
-	revoked := w.c.hold.EndWait()
-	if revoked && err == nil {
-		return errRevokedWait
-	}
-	return err
-}
-
-// Interrupt implements [budget.Client].
-func (w *waiter) Interrupt() { w.wake() }
-
 // await registers the waiter with the [Broker], so that it is woken when a message is available.
 func (w *waiter) await() {
 	w.nextAt = w.until
@@ -130,31 +105,5 @@ func (w *waiter) await() {
 		w.leave = c.s.broker.AwaitKey(c.spool, c.queue, c.receiveKey, w.wake)
 	} else {
 		w.leave = c.s.broker.Await(c.spool, c.queue, w.wake)
-	}
-}
-
-// wake ends the current sleep, or the next one.
-func (w *waiter) wake() {
-	select {
-	case w.woken <- struct{}{}:
-	default:
-	}
-}
-
-// sleep waits until wake is called or nextAt arrives. It returns an error if the server shuts down or the client
-// disconnects first.
-func (w *waiter) sleep() error {
-	timer := time.NewTimer(time.Until(w.nextAt))
-	defer timer.Stop()
-	select {
-	case <-w.woken:
-		return nil
-	case <-timer.C:
-		return nil
-	case <-w.c.r.Context().Done():
-		if w.c.clientGone() {
-			return errGone
-		}
-		return errDraining
 	}
 }

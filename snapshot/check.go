@@ -46,6 +46,9 @@ func Scan(r io.Reader, places Places) (s Summary, leftOut Losses, err error) {
 			case recordMessage:
 				m := d.message()
 				lost.message(&queue, &m)
+			case recordOutput:
+				r := d.output()
+				lost.output(&queue, &r)
 			default:
 				d.skip(kind)
 			}

@@ -430,7 +430,7 @@ func recode(records []byte) (again []byte, ok bool) {
 
 // FuzzEnds is like FuzzRecords, for the header block and the end block.
 func FuzzEnds(f *testing.F) {
-	f.Add(emptyHeader(), appendEnd(nil, counts{1, 2, 3, 4, 5, 6, 7, 8, 9, 10}, Version))
+	f.Add(emptyHeader(), appendEnd(nil, counts{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11}, Version))
 	f.Fuzz(func(t *testing.T, header, end []byte) {
 		d := decoder{Reader: decode.From(header), version: Version}
 		if h := d.header(); d.end() == nil && !bytes.Equal(appendHeader(nil, h, Version), header) {

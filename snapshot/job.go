@@ -3,7 +3,7 @@ package snapshot
 import "github.com/spoolraft/spoolraft/fsm"
 
 // maxJobBytes is an upper bound for the encoding of a job.
-const maxJobBytes = 2*fsm.MaxNameBytes + fsm.MaxGroupBytes + fsm.MaxReasonFilterBytes + 250
+const maxJobBytes = 2*fsm.MaxNameBytes + fsm.MaxGroupBytes + fsm.MaxReasonFilterBytes + 260
 
 // appendJobs appends the jobs of a queue. It appends nothing if there are none.
 func appendJobs(dst []byte, jobs []fsm.Job) []byte {

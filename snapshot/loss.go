@@ -17,6 +17,9 @@ type Loss struct {
 
 // String returns a description of the lost messages.
 func (l Loss) String() string {
+	if l.First.IsOutput() {
+		return fmt.Sprintf("the results or progress of %d of the messages of queue %s in spool %s", l.Count, l.Queue, l.Spool)
+	}
 	ids := "message " + l.First.String()
 	if l.Count > 1 {
 		ids = fmt.Sprintf("messages %s to %s", l.First, l.id(l.Count-1))
@@ -58,6 +61,12 @@ func (f *lossFinder) shared(topic uint64, m *fsm.MessageRecord) {
 func (f *lossFinder) message(q *fsm.QueueRecord, m *fsm.MessageRecord) {
 	if isLeftOut(m) || f.publishes.sharedBy(m) != nil {
 		f.messages.Add(q.Spool, q.Name, fsm.MessageID{Queue: q.Number, Message: m.Number}, "")
+	}
+}
+
+func (f *lossFinder) output(q *fsm.QueueRecord, r *fsm.OutputRecord) {
+	if isLeftOut(&r.Text) {
+		f.messages.Add(q.Spool, q.Name, fsm.MessageID{Queue: r.Holder, Message: r.Text.Number}, "")
 	}
 }
 

@@ -35,16 +35,19 @@ const (
 	recordCall = 14 // from format version 9 on
 
 	recordDeclarations = 15 // what the nodes have declared from their queue files; from format version 10 on
+	recordFinished     = 16 // a finished message that its queue keeps; from format version 10 on
+	recordOutput       = 17 // a result or a progress report; from format version 10 on
 )
 
 // These constants map snapshot format versions to log versions. For example, settingsV4 says that format
 // version 4 added the queue settings that log version 27 introduced. The paused setting of log version 26
 // belongs to none of these groups, because it is stored in the state byte of a queue.
 const (
-	settingsV1 fsm.Version = 0
-	settingsV4 fsm.Version = 27
-	settingsV5 fsm.Version = 28
-	settingsV7 fsm.Version = 30
+	settingsV1  fsm.Version = 0
+	settingsV4  fsm.Version = 27
+	settingsV5  fsm.Version = 28
+	settingsV7  fsm.Version = 30
+	settingsV10 fsm.Version = 35
 )
 
 // counts holds the number of snapshot records of each kind. The snapshot's last block stores these
@@ -53,6 +56,7 @@ type counts struct {
 	spools, queues, messages, claims   uint64
 	channels, channelClaims, documents uint64 // documents counts the records of connectors, API keys, key stores and topics
 	marks, receipts, calls             uint64
+	results                            uint64 // finished messages and outputs
 }
 
 func (n counts) String() string {
@@ -68,6 +72,9 @@ func (n counts) String() string {
 	}
 	if n.calls > 0 {
 		s += fmt.Sprintf(", %d calls", n.calls)
+	}
+	if n.results > 0 {
+		s += fmt.Sprintf(", %d records of results", n.results)
 	}
 	return s
 }
@@ -172,6 +179,12 @@ func appendQueue(dst []byte, q fsm.QueueRecord, version uint32) []byte {
 	if version >= 9 {
 		for _, j := range q.Jobs {
 			dst = appendUvarints(appendBool(appendString(dst, j.ByReason.Text), j.ByReason.Partial), j.Leased, j.Blocker)
+		}
+	}
+	if version >= 10 {
+		dst = appendUvarints(fsm.AppendSettings(dst, q.Settings, settingsV10), q.OutputCount)
+		for _, j := range q.Jobs {
+			dst = appendUvarints(dst, j.ThroughFinished)
 		}
 	}
 	return dst
@@ -318,6 +331,9 @@ func appendEnd(dst []byte, n counts, version uint32) []byte {
 	if version >= 9 {
 		dst = appendUvarints(dst, n.calls)
 	}
+	if version >= 10 {
+		dst = appendUvarints(dst, n.results)
+	}
 	if n.marks > 0 {
 		dst = appendUvarints(dst, n.marks)
 	}
@@ -443,6 +459,13 @@ func (d *decoder) queue() fsm.QueueRecord {
 			j.Leased, j.Blocker = d.Uvarint(), d.Uvarint()
 		}
 	}
+	if d.version >= 10 {
+		d.settings(&q.Settings, settingsV10)
+		q.OutputCount = d.Uvarint()
+		for i := range q.Jobs {
+			q.Jobs[i].ThroughFinished = d.Uvarint()
+		}
+	}
 	return q
 }
 
@@ -564,6 +587,9 @@ func (d *decoder) counts() counts {
 	}
 	if d.version >= 9 {
 		n.calls = d.Uvarint()
+	}
+	if d.version >= 10 {
+		n.results = d.Uvarint()
 	}
 	if d.version >= 3 && len(d.Rest) > 0 {
 		if n.marks = d.Uvarint(); n.marks == 0 {

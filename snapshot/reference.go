@@ -235,6 +235,15 @@ func (c *rewriter) record(d *decoder) error {
 		}
 		c.out.buf = appendShared(c.out.buf, c.queue, &c.message, c.files, d.version)
 		return nil
+	case recordOutput:
+		r := d.output()
+		c.queue, c.message = r.Holder, r.Text
+		if err := c.place(d); err != nil {
+			return err
+		}
+		r.Text = c.message
+		c.out.buf = appendOutput(c.out.buf, &r, c.files, d.version)
+		return nil
 	case recordQueue:
 		c.queue = d.queue().Number
 	default:
@@ -256,7 +265,7 @@ func (c *rewriter) place(d *decoder) error {
 	return err
 }
 
-// skip reads a record that is not a queue, a message or a shared payload.
+// skip reads a record that is not a queue, a message, a shared payload or an output.
 func (d *decoder) skip(kind byte) {
 	switch kind {
 	case recordSpool:
@@ -273,6 +282,8 @@ func (d *decoder) skip(kind byte) {
 		d.mark()
 	case recordReceipt:
 		d.receipt()
+	case recordFinished:
+		d.finished()
 	case recordCall:
 		d.call()
 	case recordConnector, recordAPIKey, recordKeyStores, recordDeclarations:

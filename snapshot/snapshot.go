@@ -108,6 +108,7 @@ func writeQueue(out *blockWriter, q fsm.SavedQueue, texts *textSource, version u
 		out.buf = appendMessage(out.buf, m, texts.files, version)
 		n.messages++
 	}
+	writeResults(out, q, &record, texts, version, n)
 	writeClaims(out, q.Claims(), version, n)
 }
 
@@ -288,7 +289,7 @@ type restore struct {
 // firstFormatWith returns the format version that introduced a kind of record.
 func firstFormatWith(kind byte) int {
 	switch {
-	case kind == recordDeclarations:
+	case kind >= recordDeclarations:
 		return 10
 	case kind == recordCall:
 		return 9
@@ -331,9 +332,14 @@ func follows(kind, last byte) bool {
 	if last == recordCall {
 		return kind == recordCall
 	}
-	if last == recordTopic {
-		// Any kind of record that may follow a deduplication key's record (recordClaim) may also follow a topic's
-		// record.
+	switch kind {
+	case recordFinished:
+		return last == recordQueue || last == recordMessage || last == recordFinished
+	case recordOutput:
+		return last == recordMessage || last == recordFinished || last == recordOutput
+	}
+	if last == recordTopic || last == recordFinished || last == recordOutput {
+		// Any kind of record that may follow a deduplication key's record (recordClaim) may also follow these.
 		last = recordClaim
 	}
 	switch kind {
@@ -388,6 +394,12 @@ func (r *restore) record(kind byte, d *decoder) error {
 	case recordMessage:
 		r.n.messages++
 		return add(r.to, (*fsm.Builder).AddMessage, d, (*decoder).message)
+	case recordFinished:
+		r.n.results++
+		return add(r.to, (*fsm.Builder).AddFinished, d, (*decoder).finished)
+	case recordOutput:
+		r.n.results++
+		return add(r.to, (*fsm.Builder).AddOutput, d, (*decoder).output)
 	case recordChannel:
 		r.n.channels++
 		return add(r.to, (*fsm.Builder).AddChannel, d, (*decoder).channel)

@@ -61,7 +61,12 @@ func (d *decoder) text(m *fsm.MessageRecord, placed bool) {
 }
 
 func appendShared(dst []byte, topic uint64, m *fsm.MessageRecord, files *numbered, version uint32) []byte {
-	dst = appendUvarints(append(dst, recordShared), topic, m.Number, uint64(m.CreatedAtMs))
+	return appendPooled(append(dst, recordShared), topic, m, files, version)
+}
+
+// appendPooled appends the fields that [decoder.shared] reads.
+func appendPooled(dst []byte, holder uint64, m *fsm.MessageRecord, files *numbered, version uint32) []byte {
+	dst = appendUvarints(dst, holder, m.Number, uint64(m.CreatedAtMs))
 	return appendText(appendBool(dst, m.Placed != nil), m, files, version)
 }
 

@@ -71,6 +71,12 @@ func (b *broker) LeaderTimeMs() (int64, bool)                                   
 func (b *broker) Ticket() (fsm.Ticket, bool)                                      { return fsm.Ticket{}, true }
 func (b *broker) Leads() bool                                                     { return true }
 
+func (b *broker) CatchUp(context.Context) error { return b.err }
+func (b *broker) LoadOutput(*fsm.Status) error  { return nil }
+func (b *broker) Watch(_ string, refs []fsm.Ref, _ func()) ([]fsm.Status, func()) {
+	return make([]fsm.Status, len(refs)), func() {}
+}
+
 func (b *broker) Read(context.Context, fsm.Query) (fsm.QueryResult, error) {
 	return fsm.QueryResult{}, b.err
 }

@@ -25,7 +25,7 @@ type operation struct {
 // stores reports whether the operation stores messages.
 func (o *operation) stores() bool {
 	switch o.name {
-	case "send", "send_batch", "ack_and_send", "ack_and_send_batch", "publish", "publish_batch", "deliver":
+	case "send", "send_and_wait", "send_batch", "ack_and_send", "ack_and_send_batch", "publish", "publish_batch", "deliver":
 		return true
 	}
 	return false
@@ -46,7 +46,7 @@ func (o *operation) set() string {
 	switch o.name {
 	case "receive", "receive_batch":
 		return setReceives
-	case "ack", "nack", "release", "postpone", "fail", "discard", "ack_and_send", "ack_and_send_batch", "settle_batch":
+	case "ack", "ack_with_result", "nack", "release", "postpone", "fail", "discard", "ack_and_send", "ack_and_send_batch", "settle_batch":
 		return setSettlements
 	}
 	return ""
@@ -54,7 +54,7 @@ func (o *operation) set() string {
 
 // keyed reports whether the operation takes a deduplication key in its headers.
 func (o *operation) keyed() bool {
-	return o.name == "send" || o.name == "publish" || o.name == "ack_and_send"
+	return o.name == "send" || o.name == "send_and_wait" || o.name == "publish" || o.name == "ack_and_send"
 }
 
 func (o *operation) sendsBatch() bool {
@@ -67,7 +67,7 @@ func acksAndSends(name string) bool { return strings.HasPrefix(name, "ack_and_se
 // forOneMessage returns the operation that stores one message as o does, or "" if o stores none in a spool.
 func (o *operation) forOneMessage() string {
 	if o.keyed() || o.sendsBatch() {
-		return strings.TrimSuffix(o.name, "_batch")
+		return strings.TrimSuffix(strings.TrimSuffix(o.name, "_batch"), "_and_wait")
 	}
 	return ""
 }
@@ -78,7 +78,7 @@ var operations = func() (all []operation) {
 		inHeader := acksAndSends(r.Name)
 		all = append(all, operation{
 			name: r.Name, method: r.Method, path: r.Path,
-			read:  r.Method == http.MethodGet || r.Name == "inspect" || r.Name == "preview",
+			read:  r.Method == http.MethodGet || r.Name == "inspect" || r.Name == "preview" || r.Name == "wait",
 			queue: inHeader || strings.Contains(r.Path, "/:queue"),
 			topic: inHeader || strings.Contains(r.Path, "/:topic"),
 		})
@@ -179,6 +179,7 @@ type attempt struct {
 // itemOperations maps each operation of a settle-batch to the name of the equivalent single request.
 var itemOperations = map[fsm.Op]string{
 	fsm.OpAck: "ack", fsm.OpNack: "nack", fsm.OpRelease: "release", fsm.OpFail: "fail", fsm.OpDiscard: "discard", fsm.OpRenew: "renew",
+	fsm.OpReport: "progress",
 }
 
 func (a attempt) isSettlement() bool { return (&operation{name: a.operation}).set() == setSettlements }
@@ -196,6 +197,8 @@ func (t target) attemptsOf(r *http.Request) (attempts []attempt) {
 		for _, item := range items {
 			attempts = append(attempts, attempt{"ack_and_send", item.Lease})
 		}
+	case op.name == "ack_with_result":
+		return []attempt{{"ack", r.Header.Get("Spooler-Lease")}}
 	case op.set() == setSettlements:
 		return []attempt{{op.name, r.Header.Get("Spooler-Lease")}}
 	}

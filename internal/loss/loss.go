@@ -6,6 +6,7 @@ package loss
 
 import (
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -13,6 +14,7 @@ import (
 type Queue struct {
 	Window            int
 	Retention         int // within the spool's quota; 0 is endless
+	ResultRetention   int // 0 keeps none
 	DeadLetterQueue   string
 	DeadLetterExpired bool
 }
@@ -23,6 +25,7 @@ func OfQueueUpdate(have, want Queue, messages int64) []string {
 	if IsShorter(want.Retention, have.Retention) {
 		losses = append(losses, fmt.Sprintf("expires the messages older than %s (the queue holds %d in all)", Span(want.Retention), messages))
 	}
+	losses = append(losses, ofResults(have.ResultRetention, want.ResultRetention)...)
 	losesTarget := have.DeadLetterQueue != "" && want.DeadLetterQueue == ""
 	stopsSavingExpired := have.DeadLetterExpired && !want.DeadLetterExpired
 	if want.Retention > 0 && (losesTarget || stopsSavingExpired) {
@@ -32,8 +35,18 @@ func OfQueueUpdate(have, want Queue, messages int64) []string {
 }
 
 // OfQueueDeletion returns what is lost with a queue.
-func OfQueueDeletion(window int, messages int64) []string {
-	return append([]string{fmt.Sprintf("deletes all of its messages (%d now)", messages)}, OfWindow(window, 0)...)
+func OfQueueDeletion(q Queue, messages int64) []string {
+	return slices.Concat([]string{fmt.Sprintf("deletes all of its messages (%d now)", messages)}, OfWindow(q.Window, 0), ofResults(q.ResultRetention, 0))
+}
+
+func ofResults(have, want int) []string {
+	switch {
+	case want >= have:
+		return nil
+	case want == 0:
+		return []string{"deletes the results of the last " + Span(have)}
+	}
+	return []string{"deletes the results older than " + Span(want)}
 }
 
 // OfWindow returns what a queue or topic forgets when its deduplication window changes. A deletion changes it to 0.

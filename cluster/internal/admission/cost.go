@@ -62,11 +62,11 @@ func (a *Controller) admit(i *propose.Item) bool {
 // charge enters a command's cost in the ledger, and returns the member that has no room for the command,
 // or nil.
 //
-// An ack-and-send removes one message as it adds another, so a full cluster accepts it for as long as its
+// An ack with a send or a result removes one message as it stores something, so a full cluster accepts it for as long as its
 // cost fits and no member is almost out of memory.
 func (a *Controller) charge(i *propose.Item, cost propose.Cost) *fsm.FullNode {
 	c := i.Command()
-	if full := a.cfg.Capacity.Full(); full != nil && (c.Op != fsm.OpAckAndSend || a.cfg.Capacity.Critical()) {
+	if full := a.cfg.Capacity.Full(); full != nil && (!c.Exchanges() || a.cfg.Capacity.Critical()) {
 		return full
 	}
 	if full := a.cfg.Capacity.Lacking(c, a.underWay.Enter(i, cost)); full != nil {
@@ -94,7 +94,7 @@ func (a *Controller) reject(i *propose.Item, full *fsm.FullNode) bool {
 		}
 	}
 	switch {
-	case c.Op == fsm.OpSendMany: // The dispatcher then submits the sends one by one, so duplicates are still recognized.
+	case c.Op == fsm.OpSendMany, c.Op == fsm.OpAckMany: // The dispatcher then submits them one by one, so each is judged alone.
 		i.Resolve(full.Refusal())
 	case !a.needs(c, full):
 		return false

@@ -177,6 +177,8 @@ func (r *Repairer) name(t backlog.Tally) string {
 	names := make([]string, len(t.Named))
 	for i, id := range t.Named {
 		switch spool, name := r.cfg.Replica.QueueOf(id); {
+		case id.IsOutput():
+			names[i] = fmt.Sprintf("with a result or progress in %s/%s", spool, name)
 		case !r.cfg.Replica.IsShared(id):
 			names[i] = fmt.Sprintf("%s in %s/%s", id, spool, name)
 		case name == "":

@@ -16,6 +16,21 @@ func (r *Repairer) Load(a *fsm.QueryResult) error {
 	return r.completeQueryResult(a)
 }
 
+// LoadOutput is like [Repairer.Load], for the result or the progress in a status.
+func (r *Repairer) LoadOutput(s *fsm.Status) error {
+	if s.Load() == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), urgentTimeout)
+	defer cancel()
+	text, outcome := r.Read(ctx, s.Unread())
+	if outcome != backlog.Found {
+		return ErrUnread
+	}
+	s.Output = text
+	return nil
+}
+
 // Complete loads the message payloads that a command's result refers to. It reads them from disk or, if
 // that fails, from another node.
 func (r *Repairer) Complete(o *fsm.Outcome) {

@@ -67,7 +67,7 @@ func (m PayloadMark) SpilledSince(earlier PayloadMark) int64 {
 
 func payloadBytes(b *fsm.Batch) (bytes int64) {
 	for i := range b.Commands {
-		if c := &b.Commands[i]; c.Op == fsm.OpSendMany {
+		if c := &b.Commands[i]; c.Op == fsm.OpSendMany || c.HasResult {
 			// This also counts the deduplication keys because, like the payloads, they would be written again by
 			// a snapshot.
 			bytes += int64(c.DataBytes())

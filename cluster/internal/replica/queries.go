@@ -15,7 +15,7 @@ func (r *Replica) Rules() fsm.Version { return fsm.Version(r.rules.Load()) }
 // Restores returns how many snapshots this process has restored.
 func (r *Replica) Restores() uint64 { return r.restored.Load() }
 
-// NextBatch returns a channel that is closed after the next batch has been applied.
+// NextBatch returns a channel that is closed after the next batch has been applied, or a snapshot restored.
 func (r *Replica) NextBatch() <-chan struct{} { return r.moved.Wait() }
 
 // DocumentsChanged returns a channel that is closed at the next change of the membership or of a document.

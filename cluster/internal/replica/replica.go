@@ -58,6 +58,7 @@ type Replica struct {
 	hashes       hashRing
 	slewing      slewing
 
+	watchers  watchers
 	toDisk    chan struct{}       // signals that payloads should be moved from memory to disk
 	moved     lifecycle.Broadcast // fired after each batch
 	documents lifecycle.Broadcast // fired when the membership or a stored document other than a schedule changes
@@ -86,6 +87,7 @@ type Applied struct {
 	Committed   time.Time     // when this node knew of the commit and had fsynced the entry
 	Results     []fsm.Result  // valid only during the callbacks
 	Expired     []fsm.Expired // what retention has deleted
+	EndsWaits   bool          // whether it has ended a message that a caller of [Replica.Watch] may wait for
 	// AfterLate reports whether the previous batch was proposed in an earlier term, and this node applied it
 	// as the new leader. Such a batch may have committed long after it was proposed.
 	AfterLate bool
@@ -114,6 +116,7 @@ func (r *Replica) Apply(l *raft.Log) any {
 	r.m.OmitDeliveries(!responds)
 	r.results = r.m.ApplyInto(r.results, l.Index, *b)
 	expired := r.m.Expired()
+	ended := r.m.JustEnded()
 	r.copied += copiesMade(r.results)
 	r.slewing.note(r.m.NowMs(), committed)
 	r.index.Store(l.Index)
@@ -139,11 +142,12 @@ func (r *Replica) Apply(l *raft.Log) any {
 	if !onlySchedules {
 		r.documents.Fire()
 	}
-	a := &Applied{l.Index, l.Term, committed, r.results, expired, r.late}
+	a := &Applied{l.Index, l.Term, committed, r.results, expired, len(ended) > 0, r.late}
 	r.late = r.cfg.Elected(l.Term)
 	r.cfg.OnApplied(b, a)
 	r.cfg.OnResults(l, a)
 	r.moved.Fire()
+	r.watchers.wake(ended)
 	clear(b.Commands) // The reused buffers must not keep payloads alive.
 	clear(a.Results)
 	a.Results = nil
@@ -212,6 +216,8 @@ func (r *Replica) Restore(from io.ReadCloser) error {
 		return err
 	}
 	r.cfg.Payloads.Replace(m, func() { err = r.swap(m) })
+	r.moved.Fire()
+	r.watchers.wakeAll()
 	return err
 }
 

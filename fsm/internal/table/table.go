@@ -191,6 +191,25 @@ func (c *Cursor[R, V]) Next(r *R) (ref V, ok bool) {
 	return ref, false
 }
 
+// Previous reads the row before the cursor into r, and moves the cursor before it. It reports false at the beginning.
+func (c *Cursor[R, V]) Previous(r *R) bool {
+	for c.i == 0 {
+		switch {
+		case c.l > 0:
+			c.l--
+		case c.p > 0:
+			c.p--
+			c.l = len(c.t.pages[c.p].to.leaves) - 1
+		default:
+			return false
+		}
+		c.i = c.t.leaf(c.p, c.l).len()
+	}
+	c.i--
+	c.t.leaf(c.p, c.l).read(c.i, r)
+	return true
+}
+
 // own returns a leaf that may be changed. It first copies the leaf and its page if a point-in-time copy of
 // the table may share them.
 func (t *Table[R, V]) own(p, l int) *leaf[R, V] {

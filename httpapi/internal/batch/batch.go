@@ -62,6 +62,8 @@ type Settlement struct {
 	DelaySeconds uint32
 	LeaseSeconds uint32 // 0 for the queue's lease timeout
 	Reason       string
+	Payload      string // a result or a progress report
+	HasPayload   bool
 	HasDelay     bool
 	hasReason    bool
 	Err          error
@@ -72,6 +74,7 @@ type Result struct {
 	Status           int
 	ID               fsm.MessageID // the id of the message that a send stored
 	Handle           string
+	ResultToken      string
 	HasCopies        bool
 	Copies           int      // how many queues a publish has reached
 	LeaseExpiresAtMs int64    // the new expiry time of a renewed lease
@@ -125,6 +128,7 @@ var settleOps = [...]struct {
 	5:            {"discard", fsm.OpDiscard},
 	6:            {"renew", fsm.OpRenew},
 	codePostpone: {"postpone", fsm.OpRelease},
+	8:            {"progress", fsm.OpReport},
 }
 
 const codePostpone = 7
@@ -139,13 +143,17 @@ func (item *Settlement) setOp(code int) {
 func (item *Settlement) check() error {
 	switch op := item.Op; {
 	case op == 0:
-		return input.Errorf("The field op of the item must be ack, nack, release, postpone, fail, discard or renew")
+		return input.Errorf("The field op of the item must be ack, nack, release, postpone, fail, discard, renew or progress")
 	case item.HasDelay && op != fsm.OpRelease && op != fsm.OpNack:
 		return input.Errorf("The field delaySeconds of the item requires the operation release, postpone or nack")
 	case item.hasReason && op != fsm.OpNack && op != fsm.OpFail && !item.Postpones:
 		return input.Errorf("The field reason of the item requires the operation nack, postpone or fail")
 	case item.LeaseSeconds > 0 && op != fsm.OpRenew:
 		return input.Errorf("The field leaseSeconds of the item requires the operation renew")
+	case item.HasPayload && op != fsm.OpAck && op != fsm.OpReport:
+		return input.Errorf("The payload of the item requires the operation ack or progress")
+	case !item.HasPayload && op == fsm.OpReport:
+		return input.Errorf("The operation progress requires one of the fields payload and payloadBase64")
 	}
 	return nil
 }

@@ -20,6 +20,7 @@ type binaryEncoding struct {
 	stable   bool // If set, the metadata includes the ids that survive a move.
 	priority bool // If set, the metadata includes priorities.
 	copies   bool // If set, the outcome of a publish includes its copies.
+	results  bool // If set, the outcome of a send includes its result token.
 }
 
 func (binaryEncoding) MediaType() string { return BinaryType }
@@ -67,6 +68,7 @@ const (
 	settleDelay = 1 << iota
 	settleReason
 	settleLeaseSeconds
+	settlePayload
 
 	allSettleFlags = 1<<iota - 1
 )
@@ -90,6 +92,7 @@ const (
 	resultLeaseExpiresAt
 	resultFailure
 	resultCopies
+	resultToken
 )
 
 // scanner reads binary data without copying it. After the first failure, it has no data left
@@ -330,6 +333,10 @@ func (item *Settlement) readBinary(s scanner, kind byte) error {
 		}
 		item.LeaseSeconds = uint32(n)
 	}
+	item.HasPayload = flags&settlePayload != 0
+	if item.HasPayload {
+		item.Payload = s.sized()
+	}
 	if s.failed {
 		return errItemTruncated
 	}
@@ -382,6 +389,10 @@ func (r *Result) appendBinary(b []byte, e binaryEncoding) []byte {
 	if r.HasCopies && e.copies {
 		b[at] |= resultCopies
 		b = binary.AppendUvarint(b, uint64(r.Copies))
+	}
+	if r.ResultToken != "" && e.results {
+		b[at] |= resultToken
+		b = appendBatchText(b, r.ResultToken)
 	}
 	return b
 }

@@ -129,16 +129,9 @@ func (item *Send) readJSON(r *jsonscan.Reader, fields []string) error {
 	err := input.NextObject("item", r, fields, func(field int, value string) error {
 		var ok bool
 		switch name := fields[field]; name {
-		case "payload":
+		case "payload", "payloadBase64":
 			payloads++
-			if item.Payload, ok = jsonscan.Text(value); !ok {
-				return input.Errorf("The field payload of the item must be a string of valid Unicode; use payloadBase64 for binary data")
-			}
-		case "payloadBase64":
-			payloads++
-			if item.Payload, ok = jsonBase64(value); !ok {
-				return input.Errorf("The field payloadBase64 of the item must be a string in base64, padded and on one line")
-			}
+			return readPayload(name, value, &item.Payload)
 		case "provenance":
 			if item.Provenance, ok = jsonBase64(value); !ok {
 				return input.Errorf("The field provenance of the item must be the string that spoolraft export wrote")
@@ -165,17 +158,7 @@ func (item *Send) readJSON(r *jsonscan.Reader, fields []string) error {
 			text, _ := jsonscan.Text(value) // A malformed trace context is ignored.
 			item.Trace = fsm.ParseTraceContext(text)
 		default:
-			if item.Keyed {
-				return errTwoKeys
-			}
-			key, ok := jsonscan.Text(value)
-			if !ok {
-				return input.Errorf("The field %s of the item must be a string", name)
-			}
-			if name == "dedupHash" {
-				return item.SetDedupHash("field dedupHash of the item", key)
-			}
-			return item.SetDedupString(itemDedupString, key)
+			return item.setKeyJSON(name, value)
 		}
 		return nil
 	})
@@ -193,6 +176,38 @@ func (item *Send) readJSON(r *jsonscan.Reader, fields []string) error {
 	}
 	item.GroupKey = fsm.GroupKey(tenant, group)
 	return err
+}
+
+// setKeyJSON reads the field dedupString or dedupHash.
+func (item *Send) setKeyJSON(name, value string) error {
+	if item.Keyed {
+		return errTwoKeys
+	}
+	key, ok := jsonscan.Text(value)
+	if !ok {
+		return input.Errorf("The field %s of the item must be a string", name)
+	}
+	if name == "dedupHash" {
+		return item.SetDedupHash("field dedupHash of the item", key)
+	}
+	return item.SetDedupString(itemDedupString, key)
+}
+
+// readPayload reads the field payload or payloadBase64.
+func readPayload(name, value string, to *string) error {
+	var ok bool
+	if name == "payloadBase64" {
+		*to, ok = jsonBase64(value)
+		if !ok {
+			return input.Errorf("The field payloadBase64 of the item must be a string in base64, padded and on one line")
+		}
+		return nil
+	}
+	*to, ok = jsonscan.Text(value)
+	if !ok {
+		return input.Errorf("The field payload of the item must be a string of valid Unicode; use payloadBase64 for binary data")
+	}
+	return nil
 }
 
 func jsonBase64(value string) (string, bool) {
@@ -222,7 +237,7 @@ func (jsonEncoding) DecodeSettlements(body string) ([]Settlement, error) {
 	return items, nil
 }
 
-var settleFields = []string{"lease", "op", "delaySeconds", "reason", "leaseSeconds"}
+var settleFields = []string{"lease", "op", "delaySeconds", "reason", "leaseSeconds", "payload", "payloadBase64"}
 
 func (item *Settlement) readJSON(r *jsonscan.Reader) error {
 	err := input.NextObject("item", r, settleFields, func(field int, value string) error {
@@ -242,6 +257,12 @@ func (item *Settlement) readJSON(r *jsonscan.Reader) error {
 			}
 			item.hasReason = true
 			item.Reason = fsm.CleanReason(strings.Clone(jsonscan.Repaired(value))) // Malformed Unicode must not fail the item.
+		case "payload", "payloadBase64":
+			if item.HasPayload {
+				return input.Errorf("The item has both payload and payloadBase64, but only one is allowed")
+			}
+			item.HasPayload = true
+			return readPayload(settleFields[field], value, &item.Payload)
 		case "leaseSeconds":
 			return input.Number(itemLeaseSeconds, value, 1, fsm.MaxLeaseTimeoutSeconds, &item.LeaseSeconds)
 		default:
@@ -277,6 +298,9 @@ func (r *Result) appendJSON(b []byte) []byte {
 	}
 	if r.Handle != "" {
 		b = append(append(append(b, `,"handle":"`...), r.Handle...), '"')
+	}
+	if r.ResultToken != "" {
+		b = append(append(append(b, `,"resultToken":"`...), r.ResultToken...), '"')
 	}
 	if r.HasCopies {
 		b = strconv.AppendInt(append(b, `,"copies":`...), int64(r.Copies), 10)

@@ -11,7 +11,7 @@ import (
 func ForContentType(values []string) Encoding {
 	if len(values) == 1 && isBinary(values[0]) {
 		_, parameters, _ := strings.Cut(values[0], ";")
-		return binaryEncoding{copies: parameter(parameters, "copies") == "1"}
+		return binaryEncoding{copies: parameter(parameters, "copies") == "1", results: parameter(parameters, "results") == "1"}
 	}
 	return jsonEncoding{}
 }

@@ -97,8 +97,9 @@ func (p *planner) pruneQueues() {
 		if q.State != queueActive { // It disappears once its consumers have finished.
 			continue
 		}
+		kept := loss.Queue{Window: q.Settings.DedupWindowSeconds, ResultRetention: q.Settings.ResultRetentionSeconds}
 		p.remove(Step{
-			Object: Object{kindQueue, q.Name}, Losses: loss.OfQueueDeletion(q.Settings.DedupWindowSeconds, q.Stats.Total),
+			Object: Object{kindQueue, q.Name}, Losses: loss.OfQueueDeletion(kept, q.Stats.Total),
 			Effects: p.effectsOfDeletedQueue(q.Name, draining),
 			run:     func(ctx context.Context, api *client.Client) error { return api.DeleteQueue(ctx, q.Name, q.UID) },
 		})

@@ -92,7 +92,7 @@ var opNames = map[fsm.Op]string{
 	fsm.OpAdoptRules: "adopt_version", fsm.OpResume: "resume", fsm.OpUpdateThisQueue: "queue_update",
 	fsm.OpMoveMark: "mark_move", fsm.OpMarkAndSend: "mark_and_send",
 	fsm.OpOpenJob: "job_open", fsm.OpStopJob: "job_stop", fsm.OpWork: "job_work",
-	fsm.OpSendInOrder: "send_in_order", fsm.OpDeadLetter: "dead_letter", fsm.OpPurge: "queue_purge",
+	fsm.OpSendInOrder: "send_in_order", fsm.OpDeadLetter: "dead_letter", fsm.OpPurge: "queue_purge", fsm.OpReport: "progress",
 	fsm.OpCreateTopic: "topic_create", fsm.OpUpdateTopic: "topic_update", fsm.OpDeleteTopic: "topic_delete",
 	fsm.OpSubscribe: "subscribe", fsm.OpUnsubscribe: "unsubscribe",
 }
@@ -188,7 +188,10 @@ func describeCommand(c *fsm.Command, payloads bool) commandLine {
 		}
 	}
 	switch c.Op {
-	case fsm.OpSend, fsm.OpAckAndSend, fsm.OpClaimAndSend, fsm.OpMarkAndSend, fsm.OpPutDocument:
+	case fsm.OpSend, fsm.OpAckAndSend, fsm.OpClaimAndSend, fsm.OpMarkAndSend, fsm.OpPutDocument, fsm.OpReport, fsm.OpAck:
+		if c.Op == fsm.OpAck && !c.HasResult {
+			break
+		}
 		sum, size := sha256.Sum256([]byte(c.Payload)), len(c.Payload)
 		l.PayloadBytes, l.PayloadDigest = &size, hex.EncodeToString(sum[:8])
 		if payloads {

@@ -1,0 +1,298 @@
+package fsm
+
+import (
+	"math"
+	"unique"
+
+	"github.com/spoolraft/spoolraft/fsm/internal/table"
+)
+
+// A queue with [Settings.ResultRetentionSeconds] keeps a row for each message that it removes. RESULTS.md has the design.
+
+// Stage says how far a message has got. The numeric values are part of the snapshot format.
+type Stage uint8
+
+// The stages. A [Finished] has one from StageSucceeded to StageMoved.
+const (
+	StageWaiting   Stage = 1
+	StageRunning   Stage = 2
+	StageSucceeded Stage = 3
+	StageFailed    Stage = 4
+	StageCancelled Stage = 5
+	StageExpired   Stage = 6
+	StageReplaced  Stage = 7
+	StageContinued Stage = 8 // it was acked with a send to a queue
+	StageMoved     Stage = 9
+	StageGone      Stage = 10 // it has ended, and nothing is kept
+)
+
+// LeadsOn reports whether the work of a message goes on under [Finished.Next].
+func (s Stage) LeadsOn() bool { return s == StageContinued || s == StageMoved }
+
+// Finished describes a message that has left its queue. A time is 0 if it does not apply.
+type Finished struct {
+	Number       uint64
+	Stage        Stage
+	Tenant       string `json:",omitempty"`
+	Attempts     uint32
+	CreatedAtMs  int64
+	StartedAtMs  int64
+	FinishedAtMs int64
+	KeptFromMs   int64     // when it left, which for a failed message is after it finished
+	Failure      Failure   `json:",omitempty"`
+	Reason       string    `json:",omitempty"`
+	Next         MessageID `json:",omitzero"` // its next stage, its new id, its replacement or its publish
+}
+
+func (f *Finished) digest() uint64 {
+	return uint64(digest(80).word(f.Number).word(f.packed()).text(f.Tenant).text(f.Reason).word(f.Next.Queue).word(f.Next.Message).
+		word(uint64(f.CreatedAtMs)).word(uint64(f.StartedAtMs)).word(uint64(f.FinishedAtMs)).word(uint64(f.KeptFromMs)))
+}
+
+// packed returns the small fields as one column of a row.
+func (f *Finished) packed() uint64 {
+	return uint64(f.Attempts)<<16 | uint64(f.Failure)<<8 | uint64(f.Stage)
+}
+
+// finishedText is the part of a [Finished] that many messages share.
+type finishedText struct{ tenant, reason string }
+
+// archive holds what a queue keeps of its finished messages, and the outputs of all its messages.
+type archive struct {
+	retentionMs int64                                               // the setting or the spool's limit, whichever is lower
+	rows        table.Table[[8]uint64, unique.Handle[finishedText]] // by message number
+	byAge       timeline                                            // by [Finished.KeptFromMs]
+	content     uint64                                              // the sum of the rows' digests
+	outputs     outputs
+}
+
+// fork returns a copy that can change while a stays as it is. It returns nil for nil.
+func (a *archive) fork(epoch uint64) *archive {
+	if a == nil {
+		return nil
+	}
+	return &archive{a.retentionMs, a.rows.Fork(epoch), a.byAge.fork(epoch), a.content, a.outputs.fork(epoch)}
+}
+
+func newArchive(epoch uint64, retentionMs int64) *archive {
+	return (&archive{retentionMs: retentionMs, outputs: newOutputs()}).fork(epoch)
+}
+
+func (a *archive) get(number uint64) (Finished, bool) {
+	var r [8]uint64
+	text, ok := a.rows.Get(table.Key{First: number}, &r)
+	if !ok {
+		return Finished{}, false
+	}
+	return finishedIn(&r, text), true
+}
+
+func finishedIn(r *[8]uint64, text unique.Handle[finishedText]) Finished {
+	keptFromMs := int64(r[1])
+	return Finished{
+		Number: r[0], KeptFromMs: keptFromMs,
+		CreatedAtMs: timeSince(keptFromMs, r[2]), StartedAtMs: timeSince(keptFromMs, r[3]), FinishedAtMs: timeSince(keptFromMs, r[4]),
+		Attempts: uint32(r[5] >> 16), Failure: Failure(r[5] >> 8), Stage: Stage(r[5]), Next: MessageID{r[6], r[7]},
+		Tenant: text.Value().tenant, Reason: text.Value().reason,
+	}
+}
+
+// add stores the row of a message that has none.
+func (a *archive) add(f *Finished) {
+	a.rows.Set(&[8]uint64{
+		f.Number, uint64(f.KeptFromMs), since(f.KeptFromMs, f.CreatedAtMs), since(f.KeptFromMs, f.StartedAtMs), since(f.KeptFromMs, f.FinishedAtMs),
+		f.packed(), f.Next.Queue, f.Next.Message,
+	}, unique.Make(finishedText{f.Tenant, f.Reason}))
+	a.byAge.Set(timed{f.KeptFromMs, f.Number})
+	a.content += f.digest()
+}
+
+// forget removes a message's row and its output, if it has them.
+func (a *archive) forget(number uint64) {
+	a.outputs.remove(number)
+	if f, ok := a.get(number); ok {
+		a.rows.Remove(table.Key{First: number})
+		a.byAge.Delete(timed{f.KeptFromMs, number})
+		a.content -= f.digest()
+	}
+}
+
+// ascend yields the rows from a number on.
+func (a *archive) ascend(from uint64, yield func(Finished) bool) {
+	var r [8]uint64
+	for rows := a.rows.Seek(table.Key{First: from}); ; {
+		if text, ok := rows.Next(&r); !ok || !yield(finishedIn(&r, text)) {
+			return
+		}
+	}
+}
+
+// firstToExpire returns the oldest row with the end of its retention, which is [never] if there is none.
+func (a *archive) firstToExpire() timed {
+	oldest, ok := a.byAge.Min()
+	if !ok {
+		return timed{atMs: never}
+	}
+	return timed{oldest.atMs + a.retentionMs, oldest.number}
+}
+
+func (q *queue) keepsResults() bool { return q.archive != nil }
+
+// applyResultRetention makes the archive follow the queue's settings and its spool's limit. The caller must have
+// applied the overdue expiries.
+func (q *queue) applyResultRetention(sp *spool) {
+	retentionMs := min(int64(q.settings.ResultRetentionSeconds)*1000, spanMs(sp.quotas.MaxRetentionSeconds))
+	switch {
+	case retentionMs == 0:
+		q.tellAll()
+		q.archive = nil
+	case q.keepsResults():
+		q.archive.retentionMs = retentionMs
+	default:
+		q.archive = newArchive(q.epoch, retentionMs)
+	}
+}
+
+// summary describes the stored message x as far as it has got.
+func (q *queue) summary(number uint64, x *message) Finished {
+	f := Finished{
+		Number: number, Stage: StageWaiting, Tenant: q.tenants.name(x.tenant), Attempts: uint32(x.retries),
+		CreatedAtMs: x.createdAtMs, StartedAtMs: x.firstReceivedMs, Reason: q.reason(number),
+	}
+	switch x.state {
+	case StatePending:
+		f.Stage = StageRunning
+		f.Attempts++
+	case StateFailed:
+		f.Stage = StageFailed
+		f.FinishedAtMs = x.dueMs
+		f.Failure = x.failure()
+		if f.Failure != FailedByExpiry {
+			f.Attempts++
+		}
+	}
+	return f
+}
+
+// stagesOfEndings has the stage of a message that had not failed.
+var stagesOfEndings = [...]Stage{
+	EndedAcked: StageSucceeded, EndedDiscarded: StageCancelled, EndedExpired: StageExpired, EndedMoved: StageMoved, EndedReplaced: StageReplaced,
+}
+
+// keepFinished gives a row to a message that is about to be removed.
+func (q *queue) keepFinished(number uint64, x *message, d departure) {
+	q.tell(number)
+	if d.purged {
+		q.archive.outputs.remove(number)
+		return
+	}
+	f := q.summary(number, x)
+	f.KeptFromMs = d.atMs
+	f.Next = d.next
+	if d.how.moves() {
+		f.Next = d.to
+	}
+	staysFailed := f.Stage == StageFailed && d.how != EndedAcked && d.how != EndedMoved
+	if !staysFailed {
+		f.Stage = stagesOfEndings[d.how]
+		f.FinishedAtMs = d.atMs
+		f.Failure = 0
+		f.Reason = ""
+	}
+	if d.continues {
+		f.Stage = StageContinued
+	}
+	if f.Stage == StageSucceeded || f.Stage.LeadsOn() {
+		q.archive.outputs.remove(number)
+	}
+	q.archive.add(&f)
+}
+
+// noteRedrive points the row in the queue where a dead letter failed to the message's new id.
+func (m *Machine) noteRedrive(sp *spool, o *Origin, tenant string, next MessageID) {
+	q, ok := m.queues.Get(o.ID.Queue)
+	if !ok || !q.keepsResults() {
+		return
+	}
+	q = m.own(q)
+	q.archive.forget(o.ID.Message)
+	q.archive.add(&Finished{
+		Number: o.ID.Message, Stage: StageMoved, Tenant: tenant, Attempts: o.Receives, Next: next,
+		CreatedAtMs: o.CreatedAtMs, StartedAtMs: o.FirstReceivedAtMs, FinishedAtMs: m.nowMs, KeptFromMs: m.nowMs,
+	})
+	m.count(sp, q, q.counts())
+}
+
+// purgesFinished reports whether the job is a running purge that also removes finished messages.
+func (j *Job) purgesFinished() bool { return j.purges() && j.State == AnyState && !j.ByReason.isSet() }
+
+// purgeFinished removes at most n rows for the purge j, and reports whether more may remain.
+func (q *queue) purgeFinished(j *Job, n int) (more bool) {
+	var selected []uint64
+	looks := 0
+	q.archive.ascend(max(j.ThroughFinished+1, j.Range.First), func(f Finished) bool {
+		if f.Number > j.AsOf.Last.Message {
+			return false
+		}
+		selects := j.Tenant == "" || j.Tenant == f.Tenant
+		more = looks == maxLooks || selects && len(selected) == n
+		if more {
+			return false
+		}
+		looks++
+		if selects {
+			selected = append(selected, f.Number)
+		}
+		j.ThroughFinished = f.Number
+		return true
+	})
+	for _, number := range selected {
+		q.archive.forget(number)
+	}
+	return more
+}
+
+// ListedFinished is a row in the result of a [QueryFinished].
+type ListedFinished struct {
+	Finished
+	ExpiresAtMs int64
+	OutputBytes uint32 `json:",omitempty"`
+}
+
+// readFinished serves QueryFinished.
+func (m *Machine) readFinished(nowMs int64, query *Query, a *QueryResult) {
+	q, ok := m.peek(query.Spool, query.Queue, nowMs)
+	switch {
+	case !ok:
+		a.Code = CodeQueueNotFound
+		return
+	case query.Limit < 1:
+		a.Code = CodeInvalidCommand
+		return
+	case !q.keepsResults():
+		a.Code = CodeResultsDisabled
+		return
+	}
+	a.QueueNumber = q.number
+	before := table.Key{First: math.MaxInt64}
+	if query.AfterMessage > 0 {
+		before = table.Key{First: uint64(query.AfterMs), Second: query.AfterMessage}
+	}
+	var r [2]uint64
+	for older := q.archive.byAge.Seek(before); older.Previous(&r); {
+		if r[1]%1024 == 0 && query.abandoned() {
+			return
+		}
+		f, _ := q.archive.get(r[1])
+		matches := (query.Tenant == "" || f.Tenant == query.Tenant) && (query.Stage == 0 || f.Stage == query.Stage)
+		if !matches {
+			continue
+		}
+		a.More = len(a.Finished) == query.Limit
+		if a.More {
+			return
+		}
+		_, layout, _ := q.archive.outputs.find(f.Number)
+		a.Finished = append(a.Finished, ListedFinished{f, f.KeptFromMs + q.archive.retentionMs, layout.size()})
+	}
+}

@@ -1,0 +1,187 @@
+package httpapi
+
+import (
+	"fmt"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/format"
+	"github.com/spoolraft/spoolraft/httpapi/internal/sqs"
+)
+
+const (
+	// headerMaxResult tells a consumer that its queue keeps results, and how long they may be.
+	headerMaxResult   = "Spoolraft-Max-Result-Bytes"
+	headerResultToken = "Spoolraft-Result-Token"
+)
+
+var (
+	problemMessageNotFound = &problem{status: 404, kind: "message_not_found",
+		message: "This spool has no such message, or the queue does not remember the deduplication key. Nothing was changed. Check the id, or the queue, the key and its window."}
+	problemResultUnreadable = &problem{status: 503, kind: "result_unreadable",
+		message: "No reachable node has a good copy of the message's result or progress. Nothing was changed. Retry when all nodes are up."}
+	problemDrainsResults = &problem{status: 409, kind: "results_kept",
+		message: "The queue keeps results, and its last ack would delete them before their senders can read them. Nothing was changed. Set resultRetentionSeconds to 0 first, or use mode=force."}
+)
+
+// problemNoResults returns the response to a request that needs a queue that keeps results. The argument is a sentence
+// without its full stop.
+func problemNoResults(what string) *problem {
+	return &problem{status: 409, kind: "results_disabled", message: what + ". Set resultRetentionSeconds on the queue."}
+}
+
+func (c *request) setMaxResult(r *fsm.Result) {
+	if r.Keeps {
+		c.set(headerMaxResult, strconv.FormatInt(c.s.maxPayloadBytes, 10))
+	}
+}
+
+// queueKeepsResults reports whether the request's queue keeps results. It asks the leader before it says no.
+func (c *request) queueKeepsResults() (bool, *problem) {
+	if c.s.broker.QueueSettings(c.spool, c.queue).ResultRetentionSeconds > 0 {
+		return true, nil
+	}
+	result, p := c.read(fsm.Query{Kind: fsm.QueryQueue, Queue: c.queue})
+	if p != nil {
+		return false, p
+	}
+	return result.Queues[0].Settings.ResultRetentionSeconds > 0, nil
+}
+
+// issuesResultTokens reports whether the messages that the request has sent get result tokens. This node may not
+// know a new queue yet, and a token that is not needed does no harm.
+func (c *request) issuesResultTokens() bool {
+	if readsAllResults := c.key.Scopes&(ScopePeek|ScopeReceive) != 0; readsAllResults || c.topic != "" {
+		return false
+	}
+	s := c.s.broker.QueueSettings(c.spool, c.queue)
+	mayKeep := s.ResultRetentionSeconds > 0 || s == fsm.Settings{}
+	return mayKeep && c.loadSealer()
+}
+
+func (c *request) resultToken(id fsm.MessageID) string {
+	return c.sealer.Seal(fsm.Token{Sort: fsm.ResultToken, Queue: id.Queue, Message: id.Message})
+}
+
+// refOf parses an id, a stable id or a result token. Only a token proves anything, so the others must pass authorize.
+func (c *request) refOf(text string, authorize func() *problem) (fsm.Ref, *problem) {
+	if id, ok := parseID(text); ok {
+		return fsm.Ref{ID: id}, authorize()
+	}
+	if id, ok := sqs.ParseMessageID(text); ok {
+		return fsm.Ref{ID: fsm.MessageID(id), Stable: true}, authorize()
+	}
+	token, err := c.sealer.Open(fsm.ResultToken, text)
+	if err != nil {
+		return fsm.Ref{}, badRequest("The id must be that of a message, its stable id, or a result token of this cluster")
+	}
+	return fsm.Ref{ID: fsm.MessageID{Queue: token.Queue, Message: token.Message}}, nil
+}
+
+// cancelMessage discards the last stage of a message by its handle. The handle is stale if the message has changed
+// since it was found, and the search then begins again.
+func cancelMessage(c *request) *problem {
+	if !c.loadSealer() {
+		return problemNoState
+	}
+	ref, p := c.refOf(c.query.reference, c.requireReceiveScope)
+	if p != nil {
+		return p
+	}
+	all := []awaited{newAwaited(ref, nil)}
+	s := &all[0].status
+	for began := time.Now(); time.Since(began) < brokerTimeout; {
+		if p := c.findLastStage(all); p != nil {
+			return p
+		}
+		c.messageID = s.ID
+		if s.Stage == fsm.StageWaiting || s.Stage == fsm.StageRunning {
+			result, p := c.do(&fsm.Command{Op: fsm.OpDiscard, Spool: c.spool, Token: fsm.Token{Sort: fsm.Handle, Queue: s.ID.Queue, Message: s.ID.Message, Moves: s.Moves}})
+			if result.Code == fsm.CodeStaleToken {
+				continue
+			}
+			if p != nil {
+				return p
+			}
+			s.Stage = fsm.StageCancelled
+		}
+		if !s.Stage.LeadsOn() {
+			c.respondJSON(http.StatusOK, statusOf(s))
+			return nil
+		}
+	}
+	return unavailable(fsm.NotAppliedError("the message changed its state each time before it could be cancelled"))
+}
+
+func (c *request) requireReceiveScope() *problem {
+	if c.key.Scopes&ScopeReceive == 0 {
+		return problemScope(ScopeReceive)
+	}
+	return nil
+}
+
+// findLastStage updates the status of one message. A queue that keeps no results still has its trail.
+func (c *request) findLastStage(one []awaited) *problem {
+	if p := c.catchUp(); p != nil {
+		return p
+	}
+	a := &one[0]
+	statuses, leave := c.s.broker.Watch(c.spool, []fsm.Ref{a.ref}, func() {})
+	leave()
+	a.update(statuses[0])
+	switch s := &a.status; {
+	case s.Code == fsm.CodeMessageNotFound:
+		return problemMessageNotFound
+	case s.Code == fsm.CodeResultsDisabled && s.Stage == fsm.StageGone:
+		return c.completeFromTrail(a)
+	}
+	return nil
+}
+
+// stagesOfEndings has the stages that a trail can tell. Its ack may have been an ack-and-send.
+var stagesOfEndings = map[fsm.Ending]fsm.Stage{
+	fsm.EndedDiscarded: fsm.StageCancelled, fsm.EndedExpired: fsm.StageExpired, fsm.EndedReplaced: fsm.StageReplaced,
+}
+
+func (c *request) completeFromTrail(a *awaited) *problem {
+	result, p := c.follow([]fsm.MessageID{a.status.ID}, false)
+	if p != nil || len(result.Found) == 0 {
+		return p
+	}
+	last := &result.Found[len(result.Found)-1]
+	isDeadLetter := last.Origin != nil && last.Origin.DeadLettered
+	switch stage, known := stagesOfEndings[last.Ended.How]; {
+	case known:
+		a.status.Stage = stage
+	case isDeadLetter:
+		a.status.Stage = fsm.StageFailed
+	case last.State != fsm.AnyState:
+		a.status.Stage = fsm.StageMoved
+		a.ref = fsm.Ref{ID: last.ID}
+	}
+	return nil
+}
+
+func listResults(c *request) *problem {
+	after := c.query.afterID
+	result, p := c.read(fsm.Query{
+		Kind: fsm.QueryFinished, Queue: c.queue, Tenant: c.query.tenant, Stage: c.query.stage, Limit: c.query.limit,
+		AfterMs: int64(after.Queue), AfterMessage: after.Message,
+	})
+	if p != nil {
+		return p
+	}
+	item := func(f *fsm.ListedFinished) statusJSON {
+		out := statusJSON{ID: format.ID(fsm.MessageID{Queue: result.QueueNumber, Message: f.Number})}
+		out.describe(c.queue, &f.Finished, f.ExpiresAtMs)
+		if f.Stage == fsm.StageSucceeded {
+			out.ResultBytes = f.OutputBytes
+		}
+		return out
+	}
+	cursor := func(f *fsm.ListedFinished) string { return fmt.Sprintf("%d-%d", f.KeptFromMs, f.Number) }
+	c.respondJSON(http.StatusOK, pageOf(result.Finished, result.More, item, cursor))
+	return nil
+}

@@ -1,12 +1,17 @@
 package httpapi
 
 import (
+	"context"
 	"fmt"
+	"net/http/httptest"
 	"reflect"
 	"strings"
 	"testing"
+	"testing/synctest"
 
+	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/batch"
+	"github.com/spoolraft/spoolraft/internal/budget"
 )
 
 func TestEachPublishOfABatchReportsItsCopies(t *testing.T) {
@@ -114,6 +119,77 @@ func TestLargePayloadsArriveWholeAmongSmallOnes(t *testing.T) {
 		}
 		if !reflect.DeepEqual(got, payloads) {
 			t.Errorf("the %d payloads differ from those that were sent", len(got))
+		}
+	})
+}
+
+// exchangeBroker replaces the call that has a receive and the settlements before it.
+type exchangeBroker struct {
+	*localBroker
+	exchange func([]fsm.Command) []fsm.Outcome
+}
+
+func (b *exchangeBroker) DoAll(_ context.Context, cs []fsm.Command) []fsm.Outcome {
+	return b.exchange(cs)
+}
+
+func ackAndReceive(s *Server, url, lease string) *httptest.ResponseRecorder {
+	return do(s, "POST", url+"?max=1&waitSeconds=0", `{"items":[{"op":"ack","lease":"`+lease+`"}]}`)
+}
+
+func TestAReceiveFromAMissingQueueDoesNotDenyItsAck(t *testing.T) {
+	s, _ := newDeliveryServer(t, "")
+	missing := spoolURL + "/queues/missing/recv-batch"
+	wantHeaders(t, ackAndReceive(s, missing, leaseOne(t, s)), 204, headerSettled, "true")
+	wantTotals(t, s, 0, 0)
+	wantStatus(t, do(s, "POST", missing+"?max=1&waitSeconds=0", ""), 404)
+}
+
+func TestAReceiveIsRefusedOnlyIfItHasSettledNothing(t *testing.T) {
+	var (
+		stored     = fsm.Outcome{}
+		unknown    = fsm.Outcome{Err: fsm.ErrUnknown}
+		notApplied = fsm.Outcome{Err: fsm.ErrNoLeader}
+		stale      = fsm.Outcome{Result: fsm.Result{Code: fsm.CodeStaleToken}}
+	)
+	for name, c := range map[string]struct {
+		ack, receive fsm.Outcome
+		status       int
+		settled      string
+	}{
+		"stored ack":      {stored, notApplied, 204, "true"},
+		"unconfirmed ack": {unknown, notApplied, 204, ""},
+		"unapplied ack":   {notApplied, notApplied, 503, ""},
+		"stale ack":       {stale, notApplied, 503, ""},
+		"unknown receive": {stored, unknown, 500, "true"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			exchange := func([]fsm.Command) []fsm.Outcome { return []fsm.Outcome{c.ack, c.receive} }
+			s := newTestServer(t, &exchangeBroker{newLocalBroker(), exchange})
+			newQueue(t, s, "")
+			wantHeaders(t, ackAndReceive(s, batchReceiveURL, leaseOne(t, s)), c.status, headerSettled, c.settled)
+		})
+	}
+}
+
+func TestAReceiveWithoutMemoryForItsMessagesDoesNotDenyItsAck(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const memory = 128 << 20
+		b := &exchangeBroker{localBroker: newLocalBroker()}
+		s := newTestServer(t, b, withMemory(memory))
+		newQueue(t, s, "")
+		lease := leaseOne(t, s)
+		growsWhenEscaped := strings.Repeat("\x01", int(s.maxPayloadBytes))
+		wantStatus(t, do(s, "POST", testQueue+"/send", growsWhenEscaped), 201)
+		other := budget.Reservation{Pool: s.responses}
+		b.exchange = func(cs []fsm.Command) []fsm.Outcome {
+			other.Exceed(memory, budget.Deadline{})
+			return b.localBroker.DoAll(t.Context(), cs)
+		}
+		w := ackAndReceive(s, batchReceiveURL, lease)
+		other.Set(0)
+		if w.Code != 204 || w.Header().Get(headerSettled) != "true" {
+			t.Errorf("the response is %d %.200s", w.Code, w.Body)
 		}
 	})
 }

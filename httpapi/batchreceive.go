@@ -16,6 +16,10 @@ type batchReceive struct {
 	ahead    uint32
 	count    uint32 // includes those ahead
 	maxBytes int64  // of the payloads that it may get
+
+	// A settlement in the body is or may be stored. The response must then not be a refusal, which says that nothing
+	// was changed.
+	mayHaveSettled bool
 }
 
 func receiveBatch(c *request) *problem {
@@ -81,12 +85,25 @@ func (c *batchReceive) settleAndReceive() *problem {
 	outcomes := c.s.broker.DoAll(c.receiveContext(c.maxBytes), commands)
 	c.itemMemory.Set(0)
 	c.reportSettled(outcomes[:settlements])
+	c.mayHaveSettled = slices.ContainsFunc(outcomes[:settlements], c.mayHaveSucceeded)
 	received := &fsm.Outcome{Result: fsm.Result{Code: fsm.CodeEmpty}}
-	if receives && outcomes[settlements].Result.Code != fsm.CodeRateLimited { // A long poll can wait for the limit.
+	if receives && !c.leavesRefusalToNextReceive(outcomes[settlements]) {
 		received = &outcomes[settlements]
 	}
 	c.reserveOnly(&received.Result)
 	return c.finishReceive(&received.Result, received.Err, c.deliverAll)
+}
+
+// leavesRefusalToNextReceive reports whether a receive was refused, but must be answered as if the queue were empty.
+func (c *batchReceive) leavesRefusalToNextReceive(received fsm.Outcome) bool {
+	longPollCanWait := received.Result.Code == fsm.CodeRateLimited
+	wouldDenySettlements := c.mayHaveSettled && !c.mayHaveSucceeded(received)
+	return longPollCanWait || wouldDenySettlements
+}
+
+func (c *batchReceive) mayHaveSucceeded(o fsm.Outcome) bool {
+	p := c.problemOfOutcome(&o)
+	return p == nil || p == problemUnconfirmed
 }
 
 // reportSettled sets [headerSettled] if no settlement has failed. The client repeats them otherwise, and they are counted then.
@@ -116,7 +133,7 @@ func (c *batchReceive) deliverAll(r *fsm.Result) error {
 	// waits for memory.
 	body := encoding.EncodeDeliveries(deliveries, func(bytes int) bool { return c.reserveEncoded(int64(bytes), c.maxBytes*3/2) })
 	if body == nil {
-		return c.rejectGranted()
+		return c.withholdGranted()
 	}
 	c.items = len(deliveries)
 	if i := slices.IndexFunc(deliveries, func(d batch.Delivery) bool { return d.LeaseExpiresAtMs != 0 }); i >= 0 {
@@ -137,6 +154,15 @@ func (c *batchReceive) deliverAll(r *fsm.Result) error {
 	}
 	c.s.metrics.items.WithLabelValues(c.op.name, outcomeOK).Add(float64(len(deliveries)))
 	return c.flush()
+}
+
+// withholdGranted is like [request.rejectGranted], but does not deny the settlements.
+func (c *batchReceive) withholdGranted() error {
+	if c.mayHaveSettled && !c.hasReceiveKey() {
+		c.respondEmpty()
+		return errNoMemory
+	}
+	return c.rejectGranted()
 }
 
 // leaseOf returns the lease token of a delivery.

@@ -1662,6 +1662,7 @@ paths:
         rate limit. Send `Accept: application/vnd.spoolraft.batch` for a binary response.
         The header `Spoolraft-Ahead` allows that many messages beyond `max`, of those that would keep a retry if the consumer crashed.
         With `waitSeconds=0`, the request may have the body of a `settle-batch`, whose settlements are repeatable and are stored first, in the same commit.
+        If one of them may be stored and the receive is refused, the response is 204, and the next receive reports the refusal.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/queueName"

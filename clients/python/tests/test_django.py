@@ -119,7 +119,7 @@ def test_a_project_without_the_app_commits_no_task(spool: Spool, tmp_path: Path)
     assert "INSTALLED_APPS" in project.in_transaction("shop.bill.enqueue()", status=1)
 
 
-SHOP = """
+UNMIGRATED_SHOP = """
 import django, django.conf
 django.conf.settings.configure(
     DATABASES={"default": {"ENGINE": "django.db.backends.postgresql", "NAME": "postgres"}},
@@ -134,7 +134,6 @@ from django.tasks import task
 from spoolraft.django._outbox import store
 
 store.COURIER_TRIES_FOR = store.REQUEST_TRIES_FOR = 60  # the machine may be busy
-call_command("migrate", verbosity=0)
 
 @task
 def bill():
@@ -145,6 +144,7 @@ def enqueue():
         bill.enqueue()
     connection.close()
 """
+SHOP = UNMIGRATED_SHOP + "call_command('migrate', verbosity=0)\n"
 ENDINGS = {
     "exit": "enqueue(); enqueue()",
     "exit handler": "atexit.register(enqueue); enqueue()",
@@ -160,6 +160,42 @@ def test_a_process_sends_its_tasks_before_it_ends(spool: Spool, db: psycopg.Conn
     with spool.program(patches + SHOP + ENDINGS[ending]) as program:
         assert program.wait(120) == 0
     assert (spool.stats("default")["total"], db.execute("SELECT id FROM spoolraft_outbox").fetchall()) == (20, [])
+
+
+FORK_DURING_A_BATCH = """
+import threading
+from spoolraft.django._outbox import forks
+
+library_lock, carrying, forked = threading.Lock(), threading.Event(), threading.Event()
+carry = store._carry
+
+def carry_slowly(tasks):
+    with library_lock:
+        carrying.set()
+        forked.wait({batch_takes})
+        carry(tasks)
+
+store._carry, forks.AWAITED_FOR = carry_slowly, {awaited_for}
+bill.enqueue()
+connection.close()
+carrying.wait()
+is_parent = os.fork()
+forked.set()
+"""
+
+
+def test_a_child_inherits_no_lock_from_a_batch(spool: Spool, db: psycopg.Connection) -> None:
+    fork = FORK_DURING_A_BATCH.format(batch_takes=1, awaited_for=60)
+    with spool.program(SHOP + fork + "os.wait() if is_parent else enqueue()") as program:
+        assert program.wait(120) == 0
+    assert (spool.stats("default")["total"], db.execute("SELECT id FROM spoolraft_outbox").fetchall()) == (11, [])
+
+
+def test_a_fork_does_not_outwait_a_hanging_batch(spool: Spool, db: psycopg.Connection) -> None:
+    fork = FORK_DURING_A_BATCH.format(batch_takes=None, awaited_for=0.1)
+    with spool.program(SHOP + fork + "os.wait() if is_parent else os._exit(0)") as program:
+        assert program.wait(120) == 0
+    assert spool.stats("default")["total"] == 1
 
 
 @pytest.mark.parametrize("engine", ENGINES)

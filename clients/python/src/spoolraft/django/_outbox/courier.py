@@ -12,6 +12,7 @@ from ..._log import warn
 from ..._process import per_process
 from ..._threads import start_thread
 from ..._untraced import untraced
+from .forks import between_forks
 
 BATCH_WEIGHT = 1 << 20
 MAX_WEIGHT = 32 << 20  # of the waiting tasks; beyond it, the application waits for room
@@ -75,13 +76,13 @@ class Courier[T: Weighed]:
                 return False
         return True
 
-    @untraced()
     def _run(self) -> None:
         while batch := self._next_batch():
-            try:
-                self._carry(batch)
-            except Exception as e:
-                warn("%d tasks stay in the outbox, from which spoolraft_work sends them", len(batch), error=e)
+            with between_forks(), untraced():
+                try:
+                    self._carry(batch)
+                except Exception as e:
+                    warn("%d tasks stay in the outbox, from which spoolraft_work sends them", len(batch), error=e)
             with self._changed:
                 self._weight -= sum(task.weight for task in batch)
                 self._progress_at = time.monotonic()
@@ -89,7 +90,8 @@ class Courier[T: Weighed]:
                 has_partial_batch = 0 < self._weight < BATCH_WEIGHT
             if has_partial_batch:
                 threading.Event().wait(GATHER_FOR)  # the application's tests may have mocked time.sleep
-        close_connections()
+        with between_forks():
+            close_connections()
 
     def _next_batch(self) -> list[T]:
         with self._changed:

@@ -366,7 +366,9 @@ func (m *Model) rateWaitMs(q *queue) int64 {
 func (m *Model) lease(q *queue, msg *message, c *fsm.Command) {
 	msg.leasedUnder = q.settings
 	limit := q.settings.MaxRetries
-	guarded := c.Guard && limit > 0 && msg.retries >= limit && msg.retries < limit+20
+	isLastAttempt := limit > 0 && msg.retries >= limit
+	hasGuardsLeft := msg.retries < limit+20
+	guarded := c.Guard && isLastAttempt && hasGuardsLeft
 	if guarded || c.NoFailedState && !m.canDeadLetter(q) {
 		msg.leasedUnder.UnlimitedRetries = true
 	}

@@ -415,6 +415,8 @@ func recode(records []byte) (again []byte, ok bool) {
 			again = appendKeyStores(again, d.document())
 		case recordDeclarations:
 			again = appendDeclarations(again, d.document())
+		case recordFinished:
+			again = appendFinished(again, new(d.finished()))
 		case recordAPIKey:
 			again = appendAPIKey(again, d.document())
 		case recordMark:

@@ -15,7 +15,7 @@ func TestSettingTableMatchesFormat(t *testing.T) {
 		t.Fatal(err)
 	}
 	for s := range fsm.AllFields.Settings() {
-		if placed := slices.Contains([]fsm.Version{settingsV1, settingsV4, settingsV5, settingsV7}, s.Since); !placed && s.Field != fsm.FieldPaused {
+		if placed := slices.Contains([]fsm.Version{settingsV1, settingsV4, settingsV5, settingsV7, settingsV10}, s.Since); !placed && s.Field != fsm.FieldPaused {
 			t.Errorf("a queue record has no place for %s, a setting of log version %d", s.Name, s.Since)
 		}
 		if s.Since >= settingsV5 && !strings.Contains(string(format), s.Name) {

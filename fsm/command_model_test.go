@@ -42,6 +42,7 @@ type author struct {
 	topics   bool          // concentrate on topics
 	routes   []fsm.Route   // the results of evaluating a topic's filters for earlier publishes
 	tenants  bool          // concentrate on tenants
+	results  bool          // concentrate on finished messages
 	inCalls  bool          // concentrate on the calls of sends
 	calls    []*fsm.Call   // earlier calls, which may be repeated
 }
@@ -136,6 +137,9 @@ func (a *author) addOrderOptions(t *rapid.T, c *fsm.Command) {
 }
 
 func (a *author) commandOfItsKind(t *rapid.T) fsm.Command {
+	if a.results {
+		return a.resultCommand(t)
+	}
 	if a.topics {
 		return a.topicCommand(t)
 	}

@@ -60,3 +60,16 @@ func NextWork(m *Machine, after uint64) (work Command, number uint64, ok bool) {
 	})
 	return work, number, ok
 }
+
+// StatusAfterSweep returns the method Status of an image, after it has applied the image's overdue expiries.
+func StatusAfterSweep(i *Image) func(spool string, ref Ref) Status {
+	i.m.nowMs = i.dueMs
+	i.m.sweep(math.MaxInt)
+	return i.m.Status
+}
+
+// WithoutPlace returns a loaded status without its record of where the output is stored.
+func WithoutPlace(s Status) Status {
+	s.outputID = MessageID{}
+	return s
+}

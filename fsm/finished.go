@@ -2,7 +2,7 @@ package fsm
 
 import (
 	"math"
-	"unique"
+	"strings"
 
 	"github.com/spoolraft/spoolraft/fsm/internal/table"
 )
@@ -54,15 +54,20 @@ func (f *Finished) packed() uint64 {
 	return uint64(f.Attempts)<<16 | uint64(f.Failure)<<8 | uint64(f.Stage)
 }
 
-// finishedText is the part of a [Finished] that many messages share.
-type finishedText struct{ tenant, reason string }
+// text returns the tenant and the reason as the reference of a row. Without a reason, it shares the tenant's name.
+func (f *Finished) text() string {
+	if f.Reason == "" {
+		return f.Tenant
+	}
+	return f.Tenant + tenantMark + f.Reason
+}
 
 // archive holds what a queue keeps of its finished messages, and the outputs of all its messages.
 type archive struct {
-	retentionMs int64                                               // the setting or the spool's limit, whichever is lower
-	rows        table.Table[[8]uint64, unique.Handle[finishedText]] // by message number
-	byAge       timeline                                            // by [Finished.KeptFromMs]
-	content     uint64                                              // the sum of the rows' digests
+	retentionMs int64                          // the setting or the spool's limit, whichever is lower
+	rows        table.Table[[8]uint64, string] // by message number
+	byAge       timeline                       // by [Finished.KeptFromMs]
+	content     uint64                         // the sum of the rows' digests
 	outputs     outputs
 }
 
@@ -87,13 +92,14 @@ func (a *archive) get(number uint64) (Finished, bool) {
 	return finishedIn(&r, text), true
 }
 
-func finishedIn(r *[8]uint64, text unique.Handle[finishedText]) Finished {
+func finishedIn(r *[8]uint64, text string) Finished {
+	tenant, reason, _ := strings.Cut(text, tenantMark)
 	keptFromMs := int64(r[1])
 	return Finished{
 		Number: r[0], KeptFromMs: keptFromMs,
 		CreatedAtMs: timeSince(keptFromMs, r[2]), StartedAtMs: timeSince(keptFromMs, r[3]), FinishedAtMs: timeSince(keptFromMs, r[4]),
 		Attempts: uint32(r[5] >> 16), Failure: Failure(r[5] >> 8), Stage: Stage(r[5]), Next: MessageID{r[6], r[7]},
-		Tenant: text.Value().tenant, Reason: text.Value().reason,
+		Tenant: tenant, Reason: reason,
 	}
 }
 
@@ -102,7 +108,7 @@ func (a *archive) add(f *Finished) {
 	a.rows.Set(&[8]uint64{
 		f.Number, uint64(f.KeptFromMs), since(f.KeptFromMs, f.CreatedAtMs), since(f.KeptFromMs, f.StartedAtMs), since(f.KeptFromMs, f.FinishedAtMs),
 		f.packed(), f.Next.Queue, f.Next.Message,
-	}, unique.Make(finishedText{f.Tenant, f.Reason}))
+	}, f.text())
 	a.byAge.Set(timed{f.KeptFromMs, f.Number})
 	a.content += f.digest()
 }

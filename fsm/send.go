@@ -180,7 +180,10 @@ func (m *Machine) ackAndSend(sp *spool, c *Command) Result {
 		return r
 	}
 	from.chargeJob(&x, m.nowMs)
-	from.remove(c.Token.Message, x, departure{how: EndedAcked, atMs: m.nowMs, next: MessageID{to.number, to.nextMessage}, continues: to.topic == nil})
+	acked := m.ends(EndedAcked)
+	acked.next = MessageID{to.number, to.nextMessage}
+	acked.continues = to.topic == nil
+	from.remove(c.Token.Message, x, acked)
 	from.countAck(&x)
 	r = m.enqueue(to, c)
 	m.done(sp, from)

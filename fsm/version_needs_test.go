@@ -78,6 +78,8 @@ func everyCargo() []cargo {
 		{"Scope", 31, []fsm.Op{fsm.OpSend}, func(c *fsm.Command) { c.Keyed, c.Attempt, c.Scope = true, 0, &fsm.KeyScope{OtherKey: aKey()} }},
 		{"Kind", 35, []fsm.Op{fsm.OpPutDocument, fsm.OpDeleteDocument}, func(c *fsm.Command) { c.Kind = fsm.DeclarationsDocument }},
 		{"Guard", 35, []fsm.Op{fsm.OpReceive, fsm.OpReceiveMany, fsm.OpRenew}, func(c *fsm.Command) { c.Guard = true }},
+		{"HasResult", 35, []fsm.Op{fsm.OpAck, fsm.OpAckMany}, func(c *fsm.Command) { c.HasResult = true }},
+		setting(35, fsm.FieldResultRetention, func(*fsm.Settings) {}),
 		{"Call", 34, []fsm.Op{fsm.OpSend, fsm.OpSendMany}, func(c *fsm.Command) { c.Call = &fsm.Call{} }},
 		{"WaitedMs", 31, receives, func(c *fsm.Command) { c.WaitedMs = 1 }},
 		{"AddressHash", 31, receives, func(c *fsm.Command) { c.AddressHash = 1 }},
@@ -108,6 +110,8 @@ func TestNeedsIsTheMaximum(t *testing.T) {
 		for op := fsm.OpInit; op <= fsm.LastOp; op++ {
 			c, want := fsm.Command{Op: op, Token: fsm.Token{Sort: fsm.Lease}, JobOrder: &fsm.JobOrder{}}, fsm.Version(op)
 			switch {
+			case op >= fsm.OpReport:
+				want = 35
 			case op >= fsm.OpCreateTopic:
 				want = 28
 			case op >= fsm.OpSendInOrder:
@@ -148,7 +152,7 @@ func TestEachCargoNeedsItsVersionAlsoInABundle(t *testing.T) {
 			}
 		}
 	}
-	if want := []string{"Trace", "Repeatable", "Late"}; !slices.Equal(bundled, want) {
+	if want := []string{"Trace", "Repeatable", "Late", "HasResult"}; !slices.Equal(bundled, want) {
 		t.Errorf("the fields %v were bundled, want %v", bundled, want)
 	}
 }

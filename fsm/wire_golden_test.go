@@ -54,7 +54,7 @@ type namedCommand struct {
 // everyCommand returns every command with every field that it takes, in each form that the
 // field can have.
 func everyCommand() []namedCommand {
-	return slices.Concat(queueCommands(), channelCommands(), spoolCommands(), laterCommands(), deliveryCommands(), expiryCommands(), topicCommands(), tenantCommands(), bundleCommands(), subscriptionCommands(), compressedCommands(), refusalCommands(), permitCommands(), keyScopeCommands(), consumerCommands(), deliveryTimeCommands(), priorityCommands(), runNowCommands(), callCommands(), reasonCommands(), aheadCommands(), tenantGroupCommands(), declarationCommands(), guardCommands())
+	return slices.Concat(queueCommands(), channelCommands(), spoolCommands(), laterCommands(), deliveryCommands(), expiryCommands(), topicCommands(), tenantCommands(), bundleCommands(), subscriptionCommands(), compressedCommands(), refusalCommands(), permitCommands(), keyScopeCommands(), consumerCommands(), deliveryTimeCommands(), priorityCommands(), runNowCommands(), callCommands(), reasonCommands(), aheadCommands(), tenantGroupCommands(), declarationCommands(), guardCommands(), resultCommands())
 }
 
 // laterCommands returns the commands that are valid only after the cluster has upgraded to log version 26,
@@ -212,6 +212,7 @@ func TestGoldenLog(t *testing.T) {
 	commands(tenantGroupCommands())
 	commands(declarationCommands())
 	commands(guardCommands())
+	commands(resultCommands())
 	golden(t, "log.golden", lines)
 
 	checkDecoded(t, fsm.Batch{NowMs: nowMs, Commands: commandsOf(everyCommand())})

@@ -305,7 +305,9 @@ func (m *Model) update(c *fsm.Command) fsm.Result {
 
 func (m *Model) retentionAboveLimit(p fsm.Patch) bool {
 	limit := m.quotas.MaxRetentionSeconds
-	return limit > 0 && p.Set&fsm.FieldRetention != 0 && p.To.RetentionSeconds > limit
+	ofMessages := p.Set&fsm.FieldRetention != 0 && p.To.RetentionSeconds > limit
+	ofResults := p.Set&fsm.FieldResultRetention != 0 && p.To.ResultRetentionSeconds > limit
+	return limit > 0 && (ofMessages || ofResults)
 }
 
 func (m *Model) lacksDeadLetterQueue(p fsm.Patch) bool {
@@ -366,6 +368,9 @@ func change(s *fsm.Settings, p fsm.Patch) {
 	if p.Set&fsm.FieldCoalesce != 0 {
 		s.Coalesce = p.To.Coalesce
 	}
+	if p.Set&fsm.FieldResultRetention != 0 {
+		s.ResultRetentionSeconds = p.To.ResultRetentionSeconds
+	}
 	if s.DeadLetterQueue == "" {
 		s.DeadLetterExpired = false
 	}
@@ -407,6 +412,7 @@ func (m *Model) purge(c *fsm.Command) fsm.Result {
 		m.forgetCopyAcks()
 	}
 	q.messages, q.claims = nil, nil
+	q.kept = nil
 	return fsm.Result{}
 }
 
@@ -503,6 +509,11 @@ func (m *Model) full(c *fsm.Command, without *message) fsm.Result {
 	messages, dataBytes, keys := copies, copies*uint64(len(c.Payload)+c.Envelope.Len()), uint64(1)
 	for _, q := range m.keyHolders() {
 		keys += uint64(len(q.claims))
+		if isProducer := without == nil; isProducer {
+			finished, outputBytes := q.resultUsage()
+			messages += finished
+			dataBytes += outputBytes
+		}
 		for _, msg := range q.messages {
 			if msg != without {
 				messages++

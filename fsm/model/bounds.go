@@ -31,7 +31,7 @@ func (m *Model) wellFormed(c *fsm.Command) bool {
 	if m.rules < 34 && (c.KeepPlace || c.Envelope.Tenant() != "" && c.Envelope.Group() != "") {
 		return false
 	}
-	if m.rules < 35 && c.Guard {
+	if m.rules < 35 && (c.Guard || c.HasResult || c.Op == fsm.OpReport) || c.HasResult && c.Late {
 		return false
 	}
 	if m.rules < 30 && (c.KeepRetention || c.StoresVersion != 0) {
@@ -140,6 +140,7 @@ func wellFormedPatch(p fsm.Patch, rules fsm.Version) bool {
 	backoff := p.To.RetryBackoff
 	noBackoff := backoff == fsm.Backoff{}
 	return p.Set < firstUnknownField(rules) &&
+		within(fsm.FieldResultRetention, uint64(p.To.ResultRetentionSeconds), 0, 31_536_000) &&
 		within(fsm.FieldCoalesce, uint64(p.To.Coalesce), 0, 2) &&
 		within(fsm.FieldTenantConcurrency, uint64(p.To.TenantConcurrency), 0, 1_000_000) &&
 		(noBackoff || within(fsm.FieldRetryBackoff, uint64(backoff.InitialSeconds), 1, uint64(backoff.MaxSeconds))) &&
@@ -155,6 +156,8 @@ func wellFormedPatch(p fsm.Patch, rules fsm.Version) bool {
 
 func firstUnknownField(rules fsm.Version) fsm.Field {
 	switch {
+	case rules >= 35:
+		return 8192
 	case rules >= 30:
 		return 4096
 	case rules >= 28:

@@ -49,7 +49,11 @@ func (m *Model) coalesce(q *queue, msg, last *message) {
 	}
 	q.totals.Replaced++
 	q.totals.Discarded++
-	m.remove(q, loser, ending{how: fsm.EndedReplaced, atMs: m.nowMs})
+	winner := msg
+	if loser == msg {
+		winner = last
+	}
+	m.remove(q, loser, ending{how: fsm.EndedReplaced, atMs: m.nowMs, next: q.id(winner)})
 }
 
 func (q *queue) watchedMessage() *message {

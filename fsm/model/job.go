@@ -209,7 +209,7 @@ func (m *Model) work(c *fsm.Command) fsm.Result {
 	if j.PerSecond > 0 || m.rules >= 29 {
 		j.Credit, j.CreditAtMs = m.credit(j), m.nowMs
 	}
-	if m.piece(j, q, to, int(c.Count)) {
+	if m.piece(j, q, to, int(c.Count)) && q.purgeKept(j, int(c.Count)) {
 		j.Status, j.EndedAtMs = fsm.JobDone, m.nowMs
 	}
 	if j.ToOrigin {
@@ -256,7 +256,7 @@ func (m *Model) handle(j *fsm.Job, q, to *queue, msg *message) bool {
 		m.revive(q, msg, 0, j.RestartRetention || m.rules >= 34, j)
 	case j.Action == fsm.ActionDiscard:
 		q.totals.Discarded++
-		m.remove(q, msg, ending{how: fsm.EndedDiscarded, atMs: m.nowMs})
+		m.remove(q, msg, ending{how: fsm.EndedDiscarded, atMs: m.nowMs, purged: true})
 	case to == nil || q.blocked(msg) || msg.state == fsm.StatePending:
 		if j.Skipped++; to != nil && m.rules >= 28 {
 			j.Blocked++
@@ -372,6 +372,8 @@ func (m *Model) move(from, q *queue, msg *message, deadLetter bool) {
 	left := ending{how: fsm.EndedMoved, atMs: m.nowMs, to: fsm.MessageID{Queue: q.number, Message: q.messagesMade}}
 	if deadLetter {
 		left.how = fsm.EndedDeadLettered
+	} else {
+		m.linkRedrive(msg, left.to)
 	}
 	m.remove(from, msg, left)
 	q.totals.Added++
@@ -423,6 +425,7 @@ func (m *Model) queryJobs(query fsm.Query) fsm.QueryResult {
 	var a fsm.QueryResult
 	for _, j := range q.jobs {
 		j.Through, j.Credit, j.CreditAtMs = 0, 0, 0
+		j.ThroughFinished = 0
 		if query.Name == "" || query.Name == j.ID {
 			a.Jobs = append(a.Jobs, j)
 		}

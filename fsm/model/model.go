@@ -70,6 +70,8 @@ type queue struct {
 	upgradedAt  uint64   // how many messages the queue had had when log version 30 was adopted
 	forgottenTo uint64   // the machine cannot know which messages up to this number were acked
 
+	kept []kept
+
 	watched      uint64 // the waiting message of the debounced group whose postponements are counted
 	watchedDueMs int64  // when that group was due at first
 
@@ -103,6 +105,8 @@ type message struct {
 	change            uint64 // the value of the queue's change counter (queue.changes) when this message last changed
 	firstReceivedAtMs int64
 	retriedAtMs       int64 // when a nack, an expired lease or, from log version 31 on, a postponement returned the message to the queue; 0 if the message has changed since
+
+	progress *string // the last report
 
 	sheltered     bool // its leases outlast its retention
 	spared        bool // a consumer has postponed it, from log version 31 on
@@ -185,6 +189,7 @@ func (s *spool) copy() *spool {
 	for _, q := range s.queues {
 		qc := *q
 		qc.claims = slices.Clone(q.claims)
+		qc.kept = slices.Clone(q.kept)
 		qc.jobs = slices.Clone(q.jobs)
 		qc.grants = slices.Clone(q.grants)
 		qc.lastGrantMs, qc.shares = maps.Clone(q.lastGrantMs), maps.Clone(q.shares)
@@ -228,6 +233,7 @@ func (m *Model) catchUpQueues() {
 			q.totals.Expired++
 			m.remove(q, msg, ending{how: fsm.EndedExpired, atMs: m.expiresAtMs(q, msg)})
 		}
+		m.forgetOldResults(q)
 	}
 	for _, q := range m.keyHolders() {
 		q.claims = slices.DeleteFunc(q.claims, func(c claim) bool { return q.forgetsAtMs(c) <= m.nowMs })
@@ -396,6 +402,7 @@ func (m *Model) remove(q *queue, msg *message, e ending) {
 			}
 		}
 	}
+	q.keepEnding(msg, e)
 	lost := e.how != fsm.EndedAcked && e.to == (fsm.MessageID{})
 	if lost && msg.publication != nil && m.rules >= 31 {
 		e.lostPublish = msg.publication.ID

@@ -40,6 +40,8 @@ func (m *Model) Read(q fsm.Query) fsm.QueryResult {
 		return m.queryStats(q)
 	case fsm.QueryMessages:
 		return m.Messages(q)
+	case fsm.QueryFinished:
+		return m.queryFinished(q)
 	case fsm.QueryReasons:
 		return m.queryReasons(q)
 	case fsm.QueryTenants:
@@ -233,6 +235,7 @@ func (m *Model) stats(q *queue) fsm.Stats {
 			s.Exhausted++
 		}
 	}
+	s.Finished, s.OutputBytes = q.resultUsage()
 	if len(q.messages) > 0 {
 		s.OldestMs = q.messages[0].createdAtMs
 	}
@@ -307,6 +310,9 @@ func sum(a, b fsm.Stats) fsm.Stats {
 		FailedExpiresAtMs:  earliest(a.FailedExpiresAtMs, b.FailedExpiresAtMs),
 		UnackedMs:          max(a.UnackedMs, b.UnackedMs),
 		LastReceiveMs:      max(a.LastReceiveMs, b.LastReceiveMs),
+
+		Finished:    a.Finished + b.Finished,
+		OutputBytes: a.OutputBytes + b.OutputBytes,
 
 		Tenants:      a.Tenants + b.Tenants,
 		QuietSinceMs: earliest(a.QuietSinceMs, b.QuietSinceMs),

@@ -168,7 +168,7 @@ func (msg *message) exhausted() bool {
 
 // deliver builds the result of a receive that has leased the given messages.
 func (m *Model) deliver(q *queue, c *fsm.Command, leased []*message) fsm.Result {
-	r := fsm.Result{AtMs: m.since27(m.nowMs), Backoff: q.settings.RetryBackoff != fsm.Backoff{}}
+	r := fsm.Result{AtMs: m.since27(m.nowMs), Backoff: q.settings.RetryBackoff != fsm.Backoff{}, Keeps: q.keepsResults()}
 	for _, msg := range leased {
 		d := fsm.Delivery{
 			ID: q.id(msg), StableID: msg.stableID, Moves: msg.moves, Retries: msg.retries, LeaseExpiresAtMs: msg.leaseEndMs,
@@ -192,7 +192,7 @@ func (m *Model) deliver(q *queue, c *fsm.Command, leased []*message) fsm.Result 
 	}
 	return fsm.Result{
 		ID: d.ID, Moves: d.Moves, Retries: d.Retries, LeaseExpiresAtMs: d.LeaseExpiresAtMs, CreatedAtMs: d.CreatedAtMs,
-		Trace: d.Trace, Payload: d.Payload, Envelope: d.Envelope, Reason: d.Reason, Origin: d.Origin, AtMs: r.AtMs, Backoff: r.Backoff,
+		Trace: d.Trace, Payload: d.Payload, Envelope: d.Envelope, Reason: d.Reason, Origin: d.Origin, AtMs: r.AtMs, Backoff: r.Backoff, Keeps: r.Keeps,
 		Publication: d.Publication, StableID: d.StableID, First: d.First, Priority: d.Priority,
 	}
 }

@@ -16,6 +16,11 @@ type ending struct {
 	to     fsm.MessageID
 
 	lostPublish fsm.MessageID // from log version 31 on, the publish of a copy that was neither acked nor moved
+
+	next      fsm.MessageID // what an ack-and-send has stored, or the replacement
+	continues bool          // whether that is the next stage
+	result    *string
+	purged    bool
 }
 
 // forgetCopyAcks makes the search unsure of the acks of all publishes so far.
@@ -71,7 +76,10 @@ func (q *queue) endingOf(number uint64) ending {
 // messages that ended alike, and knows neither the time of an ack, nor of any ack before a purge or the upgrade.
 func (q *queue) ended(number uint64) fsm.Ended {
 	e := q.endingOf(number)
+	isKept := slices.ContainsFunc(q.kept, func(k kept) bool { return k.Number == number })
 	switch {
+	case e.how == fsm.EndedAcked && isKept:
+		return fsm.Ended{How: e.how}
 	case e.how == 0, e.how == fsm.EndedAcked && number <= q.forgottenTo:
 		return fsm.Ended{}
 	case e.how == fsm.EndedAcked:

@@ -2,7 +2,7 @@ package model
 
 import "github.com/spoolraft/spoolraft/fsm"
 
-// settle applies an ack, nack, release, fail, discard or renewal to the message that c.Token names.
+// settle applies an ack, nack, release, fail, discard, renewal or report to the message that c.Token names.
 func (m *Model) settle(c *fsm.Command) fsm.Result {
 	if c.Token.Sort != fsm.Lease && !(c.Op == fsm.OpDiscard && c.Token.Sort == fsm.Handle) {
 		return refuse(fsm.CodeInvalidToken)
@@ -14,6 +14,13 @@ func (m *Model) settle(c *fsm.Command) fsm.Result {
 	}
 	if code != fsm.CodeOK {
 		return m.refuseToken(code, c.Token)
+	}
+	if (c.HasResult || c.Op == fsm.OpReport) && !q.keepsResults() {
+		return refuse(fsm.CodeResultsDisabled)
+	}
+	if c.Op == fsm.OpReport {
+		msg.progress = new(c.Payload)
+		return fsm.Result{}
 	}
 	if c.Op == fsm.OpRenew {
 		m.seeAnswer(q, msg)
@@ -32,7 +39,11 @@ func (m *Model) settle(c *fsm.Command) fsm.Result {
 	switch c.Op {
 	case fsm.OpAck:
 		q.noteAck(msg)
-		m.remove(q, msg, ending{how: fsm.EndedAcked, atMs: m.nowMs})
+		acked := ending{how: fsm.EndedAcked, atMs: m.nowMs}
+		if c.HasResult {
+			acked.result = new(c.Payload)
+		}
+		m.remove(q, msg, acked)
 	case fsm.OpNack:
 		q.totals.Nacked++
 		waitMs := backoffMs(q, msg, q.settings)
@@ -178,6 +189,7 @@ func (m *Model) ackAndSend(c *fsm.Command) fsm.Result {
 	m.chargeJob(from, msg)
 	from.noteAck(msg)
 	from.unacked = nil
-	m.remove(from, msg, ending{how: fsm.EndedAcked, atMs: m.nowMs})
+	next := fsm.MessageID{Queue: to.number, Message: to.messagesMade + 1}
+	m.remove(from, msg, ending{how: fsm.EndedAcked, atMs: m.nowMs, next: next, continues: c.Topic == ""})
 	return m.add(to, c)
 }

@@ -130,6 +130,9 @@ func (m *Model) describeSpool(s *spool) fsm.SpoolInfo {
 	}
 	for _, q := range s.keyHolders() {
 		info.DedupKeys += uint64(len(q.claims))
+		finished, outputBytes := q.resultUsage()
+		info.Messages += finished
+		info.DataBytes += outputBytes
 		for _, msg := range q.messages {
 			info.Messages++
 			info.DataBytes += uint64(msg.size())

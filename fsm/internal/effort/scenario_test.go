@@ -44,6 +44,10 @@ func bundled(c fsm.Command) fsm.Command {
 	return bundle
 }
 
+func keepResults(seconds uint32) fsm.Command {
+	return update(fsm.FieldResultRetention, fsm.Settings{ResultRetentionSeconds: seconds})
+}
+
 func scenarios() []scenario {
 	quota := func(quotas fsm.Quotas) []fsm.Command { return []fsm.Command{{Op: fsm.OpSetQuotas, Quotas: quotas}} }
 	deadLetters := update(fsm.FieldDeadLetterQueue|fsm.FieldDeadLetterExpired, fsm.Settings{DeadLetterQueue: "other", DeadLetterExpired: true})
@@ -79,6 +83,10 @@ func scenarios() []scenario {
 		{name: "ack many", commands: func(b *backlog) []fsm.Command {
 			return []fsm.Command{bundled(fsm.Command{Op: fsm.OpAck, Token: b.lease})}
 		}},
+		{"ack with a result", []fsm.Command{keepResults(hour)}, onLease(fsm.Command{Op: fsm.OpAck, HasResult: true, Payload: "r"})},
+		{"report progress", []fsm.Command{keepResults(hour)}, onLease(fsm.Command{Op: fsm.OpReport, Payload: "p"})},
+		{"purge a tenant's results", []fsm.Command{keepResults(100 * hour)}, job(fsm.JobOrder{Action: fsm.ActionDiscard, Tenant: "a"})},
+		{"change the retention of results", []fsm.Command{keepResults(100 * hour)}, always(keepResults(1), keepResults(hour), keepResults(0))},
 		{name: "nack", commands: onLease(fsm.Command{Op: fsm.OpNack})},
 		{name: "release", commands: onLease(fsm.Command{Op: fsm.OpRelease, DelaySeconds: 1})},
 		{name: "fail", commands: onLease(fsm.Command{Op: fsm.OpFail})},

@@ -2,6 +2,7 @@ package table
 
 import (
 	"cmp"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -48,6 +49,15 @@ func (p *plainTable) check(t *testing.T, random *rand.Rand) {
 	}
 	if _, more := all.Next(&got.row); more || p.Len() != len(p.want) {
 		t.Fatalf("%d rows, want %d", p.Len(), len(p.want))
+	}
+	backward := p.Seek(Key{First: math.MaxUint64, Second: 1})
+	for i, want := range slices.Backward(p.want) {
+		if backward.Previous(&got.row); got.row != want.row {
+			t.Fatalf("backward, row %d is %v, want %v", i, got.row, want.row)
+		}
+	}
+	if backward.Previous(&got.row) {
+		t.Fatalf("%v is before the first row", got.row)
 	}
 	bytes := 0
 	for _, page := range p.pages {

@@ -8,6 +8,7 @@ const (
 	tenants   = "TestTenantRules"
 	overlaps  = "TestOverlappingWorkIsLikeTheModel"
 	purges    = "TestPurgesAreLikeTheModelAndHoldAtOnce"
+	results   = "TestResultsAreLikeTheModel"
 	released  = "TestGoldenSession26"
 )
 
@@ -15,7 +16,7 @@ const (
 // fsm/DELIVERY.md, in the order of the invariants.
 var MachineBugs = []Bug{
 	{Name: "dead-letter-lost", Test: auditor, Says: "invariant 1:", Edits: []Edit{{"fsm/job_move.go", "to.totals.Added++", "OLD; if BUG { y, _ := to.messages.get(to.nextMessage-1); to.remove(to.nextMessage-1, y, departure{how: EndedAcked, atMs: nowMs}) }"}}},
-	{Name: "ack-and-send-keeps-the-input", Test: auditor, Says: "invariant 1:", Edits: []Edit{{"fsm/send.go", "from.remove(c.Token.Message, x, m.ends(EndedAcked))", unless}}},
+	{Name: "ack-and-send-keeps-the-input", Test: auditor, Says: "invariant 1:", Edits: []Edit{{"fsm/send.go", "from.remove(c.Token.Message, x, acked)", unless}}},
 	{Name: "expired-message-deleted", Test: auditor, Says: "invariant 1:", Edits: []Edit{{"fsm/message_retention.go", "!q.failsAtExpiry(&x) {", enabled}}},
 	{Name: "envelope-lost-on-disk", Test: auditor, Says: "invariant 2:", Edits: []Edit{{"fsm/payload_place.go", "end, passed := first.At+int64(first.Bytes), int64(0)", "OLD; if BUG { defer func() { for i := range n { all[i].Envelope = Envelope{} } }() }"}}},
 	{Name: "leased-successor-granted", Test: "TestPerGroupStopsAtTheFirstInvisibleMessage", Says: "received", Edits: []Edit{{"fsm/queue_group.go", "x.state == StateVisible && x.dueMs <= nowMs", "OLD || BUG && x.state == StatePending"}}},
@@ -89,7 +90,7 @@ var MachineBugs = []Bug{
 	{Name: "grant-noted-before-adoption", Test: "TestGoldenSession27", Says: "is released and must not change", Edits: []Edit{{"fsm/receive.go", "q.rules >= Tenants", "(BUG || OLD)"}}},
 	{Name: "served-tenant-keeps-its-turn", Test: "TestOneConsumerServesTenantsInRotation", Says: "the rotation is", Edits: []Edit{{"fsm/tenant.go", "t.moveTurnBack(grantedMs)", unless}}},
 	{Name: "tenant-outlives-its-messages", Test: tenants, Says: "tenant rule 7:", Edits: []Edit{{"fsm/tenant.go", "t.waiting+t.pending+t.failed == 0", disabled}}},
-	{Name: "move-forgets-the-tenant", Test: tenants, Says: "tenant rule 8:", Edits: []Edit{{"fsm/job_move.go", "q.tenants.name(x.tenant)", `OLD; if BUG { tenant = "" }`}}},
+	{Name: "move-forgets-the-tenant", Test: tenants, Says: "tenant rule 8:", Edits: []Edit{{"fsm/job_move.go", "&x, deadLetter), q.tenants.name(x.tenant)", `OLD; if BUG { tenant = "" }`}}},
 	{Name: "turns-depend-on-the-sweep", Test: "TestTenantsAreLikeTheModel", Says: "sweeps", Edits: []Edit{{"fsm/tenant_turn.go", "ok && q.gone(x, nowMs)", disabled}}},
 	{Name: "snapshot-without-turn-times", Test: "TestTenantsAreLikeTheModel", Says: "the saved hash", Edits: []Edit{{"fsm/snapshot_builder.go", "r.TurnMs != 0", disabled}}},
 	{Name: "limited-tenants-wake-consumers", Test: tenants, Says: "invariant 10:", Edits: []Edit{{"fsm/tenant_turn.go", "limit == 0 {", enabled}}},
@@ -112,7 +113,7 @@ var MachineBugs = []Bug{
 
 	{Name: "follower-expires-behind-a-distant-head", Test: "TestADistantMessageAndItsFollowersWaitThroughMovesAndRestarts", Says: "the queue has", Edits: []Edit{{"fsm/send_coalesce.go", "q.retainBehind(&x, nowMs)", unless}}},
 	{Name: "expired-lease-loses-its-priority", Test: "TestAMessageStaysUrgent", Says: "received", Edits: []Edit{{"fsm/receive.go", "takesTurns || q.prioritized > 0", "OLD && !BUG"}}},
-	{Name: "move-forgets-the-priority", Test: "TestAMessageStaysUrgent", Says: "received", Edits: []Edit{{"fsm/job_move.go", "outdated := to.hasNewerThan", "if BUG { moved.priority = 0 }; OLD"}}},
+	{Name: "move-forgets-the-priority", Test: "TestAMessageStaysUrgent", Says: "received", Edits: []Edit{{"fsm/job_move.go", "newer, outdated := to.newerThan", "if BUG { moved.priority = 0 }; OLD"}}},
 	{Name: "priority-ignores-the-delay", Test: "TestHigherPrioritiesGoFirstAndEqualOnesInOrder", Says: "later", Edits: []Edit{{"fsm/receive_priority.go", "int64(k.Second) <= nowMs", "OLD || BUG"}}},
 	{Name: "reminders-run-with-the-backoffs", Test: "TestRunningAllNowLeavesWhatIsWantedLater", Says: "received", Edits: []Edit{{"fsm/settle_runnow.go", "!x.inBackoff()", disabled}}},
 	{Name: "running-now-resets-the-retries", Test: "TestRunningNowChangesOnlyTheDueTime", Says: "the message is", Edits: []Edit{{"fsm/settle_runnow.go", "after := x", "OLD; if BUG { after.retries = 0 }"}}},
@@ -168,6 +169,29 @@ var MachineBugs = []Bug{
 	inCatchUp("catch-up-to-update-no-queue", "nil pointer", "!ok {\n\t\t\treturn true", disabled),
 	inCatchUp("catch-up-to-purge-no-queue", "nil pointer", "!ok || m.catchUpQueue", disabled),
 	inCatchUp("catch-up-to-work-on-no-queue", "nil pointer", "!ok || m.finishRestart", disabled),
+
+	// These break the invariants of fsm/RESULTS.md, in their order.
+	ofResults("result-not-stored", "Output", "fsm/settle.go", "c.HasResult {", disabled),
+	ofResults("progress-becomes-the-result", "Output", "fsm/finished.go", "f.Stage == StageSucceeded ||", disabled),
+	ofResults("result-expires-early", "Finished", "fsm/finished.go", "return timed{oldest.atMs + a.retentionMs, oldest.number}", "if BUG { oldest.atMs -= a.retentionMs / 2 }; OLD"),
+	ofResults("stale-lease-reports", ".Code is", "fsm/settle.go", "x.moves != c.Token.Moves", "OLD && !(BUG && c.Op == OpReport)"),
+	ofResults("discard-hides-a-failure", "Stage", "fsm/finished.go", "!staysFailed {", "BUG && d.how == EndedDiscarded || OLD"),
+	ofResults("next-stage-not-followed", "Stage", "fsm/finished.go", "d.continues {", disabled),
+	ofResults("redrive-not-followed", "Stage", "fsm/job_move.go", "origin != nil && origin.DeadLettered", disabled),
+	ofResults("removal-wakes-nobody", "were not told", "fsm/finished.go", "q.tell(number)", unless),
+	ofResults("failure-wakes-nobody", "were not told", "fsm/queue.go", "q.tell(number)", unless),
+	ofResults("disabling-wakes-nobody", "were not told", "fsm/finished.go", "q.tellAll()", unless),
+	ofResults("purge-keeps-results", "Finished", "fsm/job_work.go", "j.purgesFinished()", disabled),
+	ofResults("purge-takes-other-tenants", "Finished", "fsm/finished.go", `j.Tenant == "" ||`, "BUG || OLD"),
+	ofResults("purge-leaves-rows", "Finished", "fsm/finished.go", "d.purged {", disabled),
+	ofResults("results-take-no-quota", "Code is", "fsm/machine.go", "u.dataBytes += u.outputBytes", unless),
+	{Name: "results-stop-a-pipeline", Test: "TestResultsHoldBackOnlyProducers", Says: "code 23", Edits: []Edit{{"fsm/send.go", "c.Op == OpAckAndSend {", disabled}}},
+	ofResults("results-depend-on-the-sweep", "sweeps", "fsm/queue_manage.go", "next.ResultRetentionSeconds != q.settings.ResultRetentionSeconds", disabled),
+	ofResults("purge-of-results-depends-on-the-sweep", "sweeps", "fsm/machine_catchup.go", "ok && q.keepsResults()", disabled),
+}
+
+func ofResults(name, says, file, old, replacement string) Bug {
+	return Bug{Name: name, Test: results, Says: says, Edits: []Edit{{file, old, replacement}}}
 }
 
 const unbounded, needlessWait = "does unbounded work", "waits without need"

@@ -58,7 +58,7 @@ var ServerBugs = []Bug{{
 }, {
 	Name: "append-without-ack", Breaks: "some ack-and-sends store the output but keep the input",
 	Run: "--workload pipeline --nodes 1 --time 2s --rate 150 --seed 1", Checkers: []string{"atomicity"}, Quick: true,
-	Edits: []Edit{{"fsm/send.go", "from.remove(c.Token.Message, x, m.ends(EndedAcked))", "if !BUG || c.Token.Message%3 != 0 { OLD }"}},
+	Edits: []Edit{{"fsm/send.go", "from.remove(c.Token.Message, x, acked)", "if !BUG || c.Token.Message%3 != 0 { OLD }"}},
 }, {
 	Name: "applied-entries-not-searched", Breaks: "a payload counts as lost although an applied entry in the log has it",
 	Rules: []string{"progress", "backup"},

@@ -33,6 +33,8 @@ tags:
     description: Create, update, delete and read queues.
   - name: messages
     description: Send, receive and settle messages.
+  - name: results
+    description: A queue can keep the status and the result of each finished message, so that its sender can wait for them.
   - name: topics
     description: A topic copies each message to the queues that subscribe to it, in one step.
   - name: schedules
@@ -73,6 +75,8 @@ x-errors:
   Messages:
     - { status: 400, kind: dedup_disabled, description: "The send has a deduplication key or an `Idempotency-Key`, but `dedupWindowSeconds` is 0." }
     - { status: 400, kind: invalid_token, description: "The lease or handle is missing or malformed, or belongs to another spool or cluster." }
+    - { status: 404, kind: message_not_found, description: "The spool has no message with this id, or the queue does not remember the deduplication key." }
+    - { status: 409, kind: results_disabled, description: "The queue has no `resultRetentionSeconds`, so it keeps no status, progress or result." }
     - { status: 409, kind: dedup_in_flight, description: "Another send with the same deduplication key is in progress. Retry shortly." }
     - { status: 409, kind: call_forgotten, description: "The cluster cannot tell whether an earlier attempt of this [call](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/http-calls.md#rules-for-a-client) was stored. This one was not." }
     - { status: 409, kind: dedup_claimed, details: [id], description: "The deduplication key of an ack-and-send is already known. Nothing was acked. If `id` is the message you meant to send, ack the lease separately." }
@@ -82,6 +86,7 @@ x-errors:
     - { status: 409, kind: not_failed, description: "The message to recover has not failed." }
     - { status: 410, kind: stale_token, description: "The message was settled, its lease expired, or its state changed. Do not retry with this token." }
     - { status: 429, kind: rate_limited, description: "The queue or channel has reached its rate limit." }
+    - { status: 503, kind: result_unreadable, description: "No reachable node has a good copy of the result or the progress of this item of a wait." }
     - { status: 507, kind: spool_full, details: [limit, max], description: "The spool has reached its quota of `messages`, `dataBytes` or `dedupKeys`." }
   Queues, jobs and spools:
     - { status: 403, kind: retention_limit, details: [maxSeconds], description: "The retention exceeds the spool's limit." }
@@ -92,6 +97,7 @@ x-errors:
     - { status: 404, kind: job_not_found, description: "The job does not exist, or the queue has forgotten it." }
     - { status: 409, kind: queue_exists, description: "The queue already exists." }
     - { status: 409, kind: queue_deleting, description: "The queue is draining, so it accepts no messages and cannot be created again yet." }
+    - { status: 409, kind: results_kept, description: "A draining deletion would lose the queue's last results. Set `resultRetentionSeconds` to 0 first, or use `mode=force`." }
     - { status: 409, kind: queue_busy, description: "It is reserved for compatibility with Spooler, and never returned." }
     - { status: 409, kind: job_exists, description: "A different job of the queue has this id." }
     - { status: 409, kind: job_running, description: "A purge without a tenant would discard the messages of a running move or recovery." }
@@ -628,7 +634,7 @@ paths:
       summary: Delete a queue immediately or once it is empty.
       description: |
         Requires the scope `admin`. `force` deletes the queue with its messages and deduplication keys, even if it is draining. `drain`
-        rejects new sends and deletes the queue as soon as it is empty. Failed messages count as messages.
+        rejects new sends and deletes the queue as soon as it is empty. Failed messages count as messages. A queue that keeps results refuses `drain`.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/queueName"
@@ -1080,6 +1086,7 @@ paths:
             X-Request-Id: { $ref: "#/components/headers/RequestId" }
             Spooler-Leader: { $ref: "#/components/headers/Leader" }
             Spooler-Message-Id: { $ref: "#/components/headers/MessageId" }
+            Spoolraft-Result-Token: { $ref: "#/components/headers/ResultToken" }
         "201":
           description: The message was stored.
           headers:
@@ -1087,6 +1094,7 @@ paths:
             Spooler-Leader: { $ref: "#/components/headers/Leader" }
             Spooler-Warning: { $ref: "#/components/headers/Warning" }
             Spooler-Message-Id: { $ref: "#/components/headers/MessageId" }
+            Spoolraft-Result-Token: { $ref: "#/components/headers/ResultToken" }
             Spooler-Handle: { $ref: "#/components/headers/Handle" }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
@@ -1145,6 +1153,7 @@ paths:
             Spooler-Retry-Backoff: { $ref: "#/components/headers/RetryBackoff" }
             Spoolraft-Alone-Ms: { $ref: "#/components/headers/AloneMs" }
             Spoolraft-Expired: { $ref: "#/components/headers/Expired" }
+            Spoolraft-Max-Result-Bytes: { $ref: "#/components/headers/MaxResultBytes" }
           content:
             application/octet-stream:
               schema: { type: string, format: binary }
@@ -1609,6 +1618,215 @@ paths:
         "503": { $ref: "#/components/responses/Unavailable" }
         "507": { $ref: "#/components/responses/SpoolFull" }
 
+  /v1/spools/{spool}/queues/{queue}/send-and-wait:
+    post:
+      operationId: sendAndWait
+      tags: [results]
+      summary: Send a message, and wait until it has ended.
+      description: |
+        Requires the scope `send`, and a queue with `resultRetentionSeconds`. The request is that of `send`. A repeat with the same deduplication key
+        stores nothing, and waits for the first message. As there, it accepts the header `Spooler-Deliver-At`, the header `Spooler-Priority`, and
+        the query parameter `repeatable` for a named call.
+      parameters:
+        - $ref: "#/components/parameters/spoolName"
+        - $ref: "#/components/parameters/queueName"
+        - $ref: "#/components/parameters/resultWait"
+        - $ref: "#/components/parameters/delay"
+        - $ref: "#/components/parameters/dedupString"
+        - $ref: "#/components/parameters/dedupHash"
+        - $ref: "#/components/parameters/attributes"
+        - $ref: "#/components/parameters/group"
+        - $ref: "#/components/parameters/tenant"
+      requestBody: { $ref: "#/components/requestBodies/Payload" }
+      responses:
+        "200":
+          description: The message has ended. Its `state` says how.
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" }, Spooler-Message-Id: { $ref: "#/components/headers/MessageId" } }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/MessageStatus" }
+              example: { status: 200, id: 1-1, queue: exports, state: succeeded, attempts: 1, result: 31 rows }
+        "202":
+          description: The message is stored and has not ended yet. Pass its `resultToken` to `wait`.
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" }, Spooler-Message-Id: { $ref: "#/components/headers/MessageId" } }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/MessageStatus" }
+              example: { status: 202, id: 1-1, queue: exports, state: waiting, attempts: 0, resultToken: AwEBAAb8JH4XUYyEdvO10w }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "402": { $ref: "#/components/responses/Suspended" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "408": { $ref: "#/components/responses/SlowBody" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "500": { $ref: "#/components/responses/Unconfirmed" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+        "507": { $ref: "#/components/responses/SpoolFull" }
+
+  /v1/spools/{spool}/progress:
+    post:
+      operationId: reportProgress
+      tags: [results]
+      summary: Replace the progress of a leased message.
+      description: Requires the scope `receive`, and a queue with `resultRetentionSeconds`. The body is the progress. The lease is not renewed.
+      parameters:
+        - $ref: "#/components/parameters/spoolName"
+        - $ref: "#/components/parameters/leaseToken"
+      requestBody: { $ref: "#/components/requestBodies/Payload" }
+      responses:
+        "204":
+          description: The operation succeeded.
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" } }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "402": { $ref: "#/components/responses/Suspended" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "408": { $ref: "#/components/responses/SlowBody" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "410": { $ref: "#/components/responses/Stale" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "500": { $ref: "#/components/responses/Unconfirmed" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+        "507": { $ref: "#/components/responses/SpoolFull" }
+
+  /v1/spools/{spool}/ack-with-result:
+    post:
+      operationId: ackWithResult
+      tags: [results]
+      summary: Ack a message and store its result, atomically.
+      description: Requires the scope `receive`, and a queue with `resultRetentionSeconds`. The body is the result. A refusal leaves the message leased.
+      parameters:
+        - $ref: "#/components/parameters/spoolName"
+        - $ref: "#/components/parameters/leaseToken"
+        - $ref: "#/components/parameters/repeatable"
+      requestBody: { $ref: "#/components/requestBodies/Payload" }
+      responses:
+        "204":
+          description: The operation succeeded.
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" } }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "402": { $ref: "#/components/responses/Suspended" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "408": { $ref: "#/components/responses/SlowBody" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "410": { $ref: "#/components/responses/Stale" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "500": { $ref: "#/components/responses/Unconfirmed" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+        "507": { $ref: "#/components/responses/SpoolFull" }
+
+  /v1/spools/{spool}/wait:
+    post:
+      operationId: waitForResults
+      tags: [results]
+      summary: Wait for up to 1,000 messages to end, and return their statuses.
+      description: |
+        Requires the scope `receive` or `peek`, or `send` for the items that have a result token. It changes nothing, and any node serves it.
+        An invalid item fails alone, and a malformed batch gets 400 as a whole.
+      parameters:
+        - $ref: "#/components/parameters/spoolName"
+        - $ref: "#/components/parameters/resultWait"
+        - name: until
+          in: query
+          description: Whether the response waits for all messages or for the first. With `any`, those that have not ended have only their `id` and `state`.
+          schema: { type: string, enum: [all, any], default: all }
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/WaitBatch" }
+            example: { items: [{ id: 1-1 }, { queue: exports, dedupString: march }] }
+      responses:
+        "200":
+          description: The status or the error of each item, in the order of the items.
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" } }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/MessageStatusPage" }
+              example: { items: [{ status: 200, id: 1-1, queue: exports, state: running, attempts: 1, progress: 50% }] }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "402": { $ref: "#/components/responses/Suspended" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "408": { $ref: "#/components/responses/SlowBody" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "500": { $ref: "#/components/responses/Unconfirmed" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+
+  /v1/spools/{spool}/cancel:
+    post:
+      operationId: cancelMessage
+      tags: [results]
+      summary: Discard a message that waits or runs, by its id.
+      description: Requires the scope `receive`, or `send` with a result token. A message that has already ended stays as it is. The request is safe to repeat.
+      parameters:
+        - $ref: "#/components/parameters/spoolName"
+        - name: id
+          in: query
+          required: true
+          description: The message's id, its stable id or a result token.
+          schema: { $ref: "#/components/schemas/MessageReference" }
+      responses:
+        "200":
+          description: The status of the message, without its result or progress.
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" } }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/MessageStatus" }
+              example: { status: 200, id: 1-2, queue: exports, state: cancelled, attempts: 0 }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "402": { $ref: "#/components/responses/Suspended" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "500": { $ref: "#/components/responses/Unconfirmed" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+
+  /v1/spools/{spool}/queues/{queue}/results:
+    get:
+      operationId: listResults
+      tags: [results]
+      summary: List the finished messages that a queue keeps, newest first, without their results.
+      description: Requires the scope `read`, and a queue with `resultRetentionSeconds`.
+      parameters:
+        - $ref: "#/components/parameters/spoolName"
+        - $ref: "#/components/parameters/queueName"
+        - name: state
+          in: query
+          schema: { type: string, enum: [succeeded, failed, cancelled, expired, replaced, continued, moved] }
+        - name: tenant
+          in: query
+          description: Lists only this tenant's messages.
+          schema: { $ref: "#/components/schemas/TenantName" }
+        - $ref: "#/components/parameters/limit"
+        - name: after
+          in: query
+          description: The `next` value of the previous page.
+          schema: { type: string, pattern: "^([1-9][0-9]{0,17}-[1-9][0-9]{0,17})?$" }
+        - $ref: "#/components/parameters/consistency"
+      responses:
+        "200":
+          description: A page of statuses.
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" }, Spooler-Applied-Index: { $ref: "#/components/headers/AppliedIndex" } }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/MessageStatusPage" }
+              example: { items: [{ id: 1-1, queue: exports, state: succeeded, attempts: 1, resultBytes: 7 }] }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "402": { $ref: "#/components/responses/Suspended" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "500": { $ref: "#/components/responses/Unconfirmed" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+
   /v1/spools/{spool}/queues/{queue}/send-batch:
     post:
       operationId: sendBatch
@@ -1694,6 +1912,7 @@ paths:
             Spooler-Retry-Backoff: { $ref: "#/components/headers/RetryBackoff" }
             Spoolraft-Alone-Ms: { $ref: "#/components/headers/AloneMs" }
             Spoolraft-Expired: { $ref: "#/components/headers/Expired" }
+            Spoolraft-Max-Result-Bytes: { $ref: "#/components/headers/MaxResultBytes" }
             Spooler-Sqs-Omitted: { $ref: "#/components/headers/SqsOmitted" }
             Spoolraft-Settled: { $ref: "#/components/headers/Settled" }
           content:
@@ -3297,6 +3516,11 @@ components:
       description: It has no effect, because every recovery restarts the retention.
       deprecated: true
       schema: { type: boolean }
+    resultWait:
+      name: waitSeconds
+      in: query
+      description: How long to wait. With 0, the response has the present status.
+      schema: { type: integer, minimum: 0, maximum: 60, default: 20 }
     leaseToken:
       name: Spooler-Lease
       in: header
@@ -3426,6 +3650,12 @@ components:
     Expired:
       description: "With `Prefer: guard-last-attempt`, this is `true` if the previous lease of one of the messages may have expired."
       schema: { type: string }
+    MaxResultBytes:
+      description: The length limit of a result or a progress report. It is absent if the queue keeps no results.
+      schema: { type: integer }
+    ResultToken:
+      description: The proof of this send, with which an API key without the scopes `receive` and `peek` can wait for the message or cancel it. Only such a key gets one, from a queue that keeps results.
+      schema: { type: string }
     AloneMs:
       description: |
         With `Prefer: guard-last-attempt`, this is set if the only message has no retry left and may have crashed a worker. Start no other job for at most this long.
@@ -3539,6 +3769,7 @@ components:
         deadLetterExpired: { type: boolean, description: "If true, [expired messages](https://github.com/spoolraft/spoolraft/blob/main/docs/guides/retries-and-dead-letters.md#expired-messages) move to the dead-letter queue instead of being deleted. It requires `deadLetterQueue`. It becomes true when the queue gains one, unless that request sets it, and false when that is removed." }
         tenantConcurrency: { type: integer, minimum: 0, maximum: 1000000, description: "The maximum number of leases of each tenant. Messages without a tenant count as one tenant. The default is 0, which means no limit." }
         coalesce: { type: [string, "null"], pattern: "^(throttle|debounce)$", description: "With `throttle` or `debounce`, a new message [replaces the waiting message](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/queue-settings.md#coalescing) of its group. It requires `deadLetterQueue`, and is fixed when the queue is created." }
+        resultRetentionSeconds: { type: integer, minimum: 0, maximum: 31536000, description: "How long the queue keeps the [status and the result](https://github.com/spoolraft/spoolraft/blob/main/docs/guides/results-and-progress.md) of a finished message. The default is 0, which keeps none. The spool's `maxRetentionSeconds` limits it." }
     Settings:
       type: object
       additionalProperties: true
@@ -3557,6 +3788,7 @@ components:
         deadLetterExpired: { type: boolean, description: Absent unless it is true. }
         tenantConcurrency: { type: integer, description: Absent if there is no limit. }
         coalesce: { type: string, description: "`throttle` or `debounce`. Absent if the queue keeps every message." }
+        resultRetentionSeconds: { type: integer, description: Absent if the queue keeps no results. }
     Queue:
       type: object
       additionalProperties: true
@@ -3801,6 +4033,8 @@ components:
         deadLetteredTotal: { type: integer, format: int64, minimum: 0, description: "Messages moved to the dead-letter queue. They also count as discarded." }
         replacedTotal: { type: integer, format: int64, minimum: 0, description: "Messages that coalescing removed. They also count as discarded." }
         postponedSeconds: { type: integer, format: int64, minimum: 0, description: "By how much new sends have delayed a [debounced group](https://github.com/spoolraft/spoolraft/blob/main/docs/guides/unique-jobs.md#debounce) that does not get to run." }
+        results: { type: integer, format: int64, minimum: 0, description: "Finished messages whose statuses the queue keeps. They are not in `total`, but count toward the spool's quota of messages." }
+        resultBytes: { type: integer, format: int64, minimum: 0, description: "The size of the results and the progress. It is not in `dataBytes`, but counts toward the spool's quota of bytes." }
         ungroupedTotal: { type: integer, format: int64, minimum: 0, description: "Messages that reached a coalescing queue without a group." }
         groups: { type: integer, format: int64, minimum: 0, description: "Ordered groups that have messages." }
         readyGroups: { type: integer, format: int64, minimum: 0, description: "Groups whose first message is deliverable." }
@@ -4264,10 +4498,66 @@ components:
       required: [lease, op]
       properties:
         lease: { $ref: "#/components/schemas/Token", description: "The lease token." }
-        op: { type: string, enum: [ack, nack, release, postpone, fail, discard, renew], description: "The operation." }
+        op: { type: string, enum: [ack, nack, release, postpone, fail, discard, renew, progress], description: "The operation." }
         delaySeconds: { type: integer, minimum: 0, maximum: 604800, description: "For a release, a postponement or a nack, the delay, which overrides the queue's backoff." }
         reason: { type: string, description: "For a nack, a postponement or a fail, the failure reason, as plain text." }
         leaseSeconds: { type: integer, minimum: 1, maximum: 31536000, description: "For a renewal, the new length. The outcome has `leaseExpiresAt`." }
+        payload: { type: string, description: "For an ack, its [result](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/http-results.md). For `progress`, the report." }
+        payloadBase64: { type: string, description: "The same in padded base64, for binary data." }
+    MessageReference:
+      description: The id of a message, its stable id, or a result token.
+      type: string
+      minLength: 1
+    WaitBatch:
+      type: object
+      additionalProperties: false
+      required: [items]
+      properties:
+        items: { type: array, minItems: 1, maxItems: 1000, items: { $ref: "#/components/schemas/WaitItem" } }
+    WaitItem:
+      description: Either `id`, or `queue` with one of `dedupString` and `dedupHash`.
+      type: object
+      additionalProperties: false
+      properties:
+        id: { $ref: "#/components/schemas/MessageReference" }
+        queue: { $ref: "#/components/schemas/Name" }
+        dedupString: { type: string, description: The deduplication key with which the message was sent to `queue`. }
+        dedupHash: { type: string, description: The digest of that key. }
+    MessageStatusPage:
+      type: object
+      additionalProperties: true
+      required: [items]
+      properties:
+        items: { type: array, maxItems: 1000, items: { $ref: "#/components/schemas/MessageStatus" } }
+        next: { type: string, description: "In a listing, the `after` of the next page. Absent on the last page." }
+    MessageStatus:
+      description: How far a message has got, at its last stage. An item that fails has only `status`, `kind` and `message`.
+      type: object
+      additionalProperties: true
+      properties:
+        status: { type: integer, description: "200, 202 or the status of an item's error. Absent in a listing." }
+        id: { $ref: "#/components/schemas/MessageId" }
+        lastId: { $ref: "#/components/schemas/MessageId", description: "The id of the last stage, if it differs." }
+        queue: { type: string }
+        state: { type: string, description: "`waiting`, `running`, `succeeded`, `failed`, `cancelled`, `expired`, `replaced` or `gone`. A listing also has `continued` and `moved`." }
+        tenant: { type: string }
+        attempts: { type: integer }
+        createdAt: { type: string, format: date-time }
+        startedAt: { type: string, format: date-time, description: When it was first received. }
+        finishedAt: { type: string, format: date-time }
+        expiresAt: { type: string, format: date-time, description: When the status and the result are removed. }
+        failedBy: { type: string, description: As in a listing of messages. }
+        reason: { type: string, description: Why its last attempt failed. }
+        nextId: { $ref: "#/components/schemas/MessageId", description: "The id of its next stage, its dead letter, its replacement or its publish." }
+        resultToken: { type: string, description: "If it has not ended, the `id` to use in the next wait." }
+        result: { type: string, description: "The result, if it is valid UTF-8." }
+        resultBase64: { type: string, description: Any other result. }
+        progress: { type: string, description: "The last report, if it is valid UTF-8." }
+        progressBase64: { type: string, description: Any other report. }
+        resultBytes: { type: integer, description: "In a listing, the size of the result." }
+        omitted: { type: boolean, description: "The response had no room for the result or the progress, so ask again." }
+        kind: { type: string }
+        message: { type: string }
     SendAnswers:
       type: object
       additionalProperties: true
@@ -4283,6 +4573,7 @@ components:
         status: { type: integer, description: 201 means that the message was stored. 200 means that its deduplication key is known and nothing was stored. Any other status means what it would for a single request. }
         id: { $ref: "#/components/schemas/MessageId" }
         handle: { $ref: "#/components/schemas/Token" }
+        resultToken: { type: string, description: As in the header `Spoolraft-Result-Token` of a single send. }
         copies: { type: integer, description: How many queues a publish has reached. Only 201 has it. }
         kind: { type: string }
         message: { type: string }
@@ -4822,7 +5113,7 @@ components:
           schema: { $ref: "#/components/schemas/ApiError" }
           example: {"kind": "queue_limit", "message": "The spool has reached its quota of 100 queues, so the queue was not created. Delete one that is no longer needed, or raise the quota.", "details": {"max": 100}}
     NotFound:
-      description: The resource does not exist. The kind is `queue_not_found`, `spool_not_found`, `job_not_found`, `topic_not_found`, `schedule_not_found` or `subscription_not_found`.
+      description: The resource does not exist. The kind is `queue_not_found`, `spool_not_found`, `message_not_found`, `job_not_found`, `topic_not_found`, `schedule_not_found` or `subscription_not_found`.
       headers:
         X-Request-Id: { $ref: "#/components/headers/RequestId" }
         Spooler-Leader: { $ref: "#/components/headers/Leader" }
@@ -4978,7 +5269,7 @@ components:
     Conflict:
       description: |
         The request conflicts with the current state. The kind is `queue_exists`, `queue_deleting`, `queue_busy`, `not_failed`, `not_delayed`,
-        `job_exists`, `job_running`, `call_forgotten`, `dedup_in_flight`, `dedup_claimed`, `receive_key_spent`, `topic_exists` or `no_subscription`.
+        `job_exists`, `job_running`, `call_forgotten`, `dedup_in_flight`, `dedup_claimed`, `receive_key_spent`, `results_disabled`, `results_kept`, `topic_exists` or `no_subscription`.
       headers:
         X-Request-Id: { $ref: "#/components/headers/RequestId" }
         Spooler-Leader: { $ref: "#/components/headers/Leader" }

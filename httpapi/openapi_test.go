@@ -132,7 +132,7 @@ func compareOperation(t *testing.T, op *operation, item, described *element) {
 		return
 	}
 	for _, scope := range []Scope{ScopeSend, ScopeReceive, ScopeRead, ScopeAdmin, ScopeBackup, ScopePeek} {
-		if named := strings.Contains(described.text("description"), "`"+scope.String()+"`"); named != (op.scope&scope != 0) && op.orScope != scope {
+		if named := strings.Contains(described.text("description"), "`"+scope.String()+"`"); named != (op.scope&scope != 0) && op.orScope&scope == 0 {
 			t.Errorf("%s: scope %s is named: %v", op.name, scope, named)
 		}
 	}

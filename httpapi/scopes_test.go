@@ -15,15 +15,17 @@ import (
 // routesByScopes is the matrix of routes and scopes. A key needs every scope of one of the alternatives.
 var routesByScopes = map[string]string{
 	"": "features key_get key_sqs sts_get_caller_identity",
-	"send": `send send_batch publish publish_batch deliver
+	"send": `send send_and_wait send_batch publish publish_batch deliver
 		sqs_send_message sqs_send_message_batch sns_publish sns_publish_batch`,
-	"receive": `receive receive_batch ack nack release postpone take_back fail discard renew recover run_now settle_batch job_put job_stop
+	"receive": `receive receive_batch ack nack release postpone take_back fail discard renew recover run_now settle_batch ack_with_result progress job_put job_stop
 		sqs_receive_message sqs_delete_message sqs_delete_message_batch sqs_change_message_visibility sqs_change_message_visibility_batch
 		sqs_purge_queue sqs_cancel_message_move_task`,
 	"send,receive":              "ack_and_send ack_and_send_batch sqs_start_message_move_task",
+	"send or receive":           "cancel",
+	"send or receive or peek":   "wait",
 	"receive or peek":           "inspect preview",
 	"read,peek or read,receive": "messages_search",
-	"read": `troubles queue_get queues_list stats history tenants_list messages_list reasons_list messages_find messages_trail jobs_list
+	"read": `troubles queue_get queues_list stats history tenants_list messages_list reasons_list messages_find messages_trail jobs_list results_list
 		topics_list topic_match`,
 	"read or receive":           "job_get",
 	"read or admin":             "spool_get topic_get",

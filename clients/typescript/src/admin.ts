@@ -9,6 +9,7 @@ import { checkMiddleware, type Middleware } from "./middleware.js";
 import { expectStatus, flag, Requests, resource } from "./requests.js";
 import type * as api from "./resources.js";
 import { History } from "./retry.js";
+import { idOf, namesMessage, Status } from "./status.js";
 import { now, sleepUntil, TICK } from "./time.js";
 import { type Request, Transport } from "./transport.js";
 
@@ -105,14 +106,18 @@ export class Admin<P extends object> {
     return this.transport.call(request, this.transport.pace(options), history);
   }
 
-  /** @internal Reads all pages. */
-  async list<T>(path: string, query: Fields, options?: CallOptions): Promise<T[]> {
+  /** @internal Reads all pages, or as many as `limit` items need. */
+  async list<T>(path: string, query: Fields, options?: CallOptions, limit = Infinity): Promise<T[]> {
     const items: T[] = [];
     let page: api.Page<T> | undefined;
     do {
-      page = await this.#page<T>(path, { ...query, limit: 1000, after: page?.next }, options);
+      page = await this.#page<T>(
+        path,
+        { ...query, limit: Math.min(limit - items.length, 1000), after: page?.next },
+        options,
+      );
       items.push(...page.items);
-    } while (page.next);
+    } while (page.next && items.length < limit);
     return items;
   }
 
@@ -184,7 +189,7 @@ export class Admin<P extends object> {
     return this.#delete("queue", `${this.requests.queue(queue)}?mode=force`, options, 202);
   }
 
-  /** Discards all messages or one tenant's, even leased ones, and returns their number. Deduplication keys stay. */
+  /** Discards all messages or one tenant's, even leased ones, and returns their number. Kept results go too, but deduplication keys stay. */
   async purgeQueue(queue: string, options: CallOptions & { tenant?: string } = {}): Promise<number> {
     checkOptions(options, "tenant", "signal");
     return (await this.#runJob("purge", queue, { action: "discard" }, options)).done;
@@ -243,6 +248,17 @@ export class Admin<P extends object> {
     return (await this.#page<api.MessageInfo>(`${this.requests.queue(queue)}/messages`, query, { signal })).items;
   }
 
+  /** Lists the finished messages that a queue keeps, newest first and without results. `limit` is 100 by default. */
+  async listResults(
+    queue: string,
+    options: CallOptions & { tenant?: string; state?: api.FinishedMessage["state"]; limit?: number } = {},
+  ): Promise<api.FinishedMessage[]> {
+    checkOptions(options, "tenant", "state", "limit", "signal");
+    const { tenant, state, limit = 100, signal } = options;
+    if ("tenant" in options) checkText("tenant", tenant); // An unset variable must not select every tenant.
+    return this.list(`${this.requests.queue(queue)}/results`, { tenant, state }, { signal }, limit);
+  }
+
   /** Searches the spool for a message, follows it through its moves, and says how it ended. */
   async find(lookup: Lookup, options: HandleOptions = {}): Promise<api.Trail> {
     checkOptions(options, "handles", "signal");
@@ -271,11 +287,19 @@ export class Admin<P extends object> {
   }
 
   /**
-   * Discards a stored message, even a leased one, whose worker notices that within five seconds. If a response is
-   * lost, the retry gets `stale_token` and throws an OutcomeUnknownError. `find` tells what happened.
+   * Discards a message that waits or runs, whose worker notices that within five seconds. It takes what a send
+   * returned, or `{ id }` with an id or a result token. A message that has ended stays as it is, so check the `state` of
+   * the status. A bare id works too, but the compiler cannot tell it from a handle.
+   *
+   * With a handle, it discards a message in any state and returns nothing. If a response is then lost, the retry gets
+   * `stale_token` and throws an OutcomeUnknownError. `find` tells what happened.
    */
-  async cancel(handle: string, options?: CallOptions): Promise<void> {
-    return this.call(this.requests.discardByHandle(handle), options);
+  cancel(message: { id: string; resultToken?: string }, options?: CallOptions): Promise<Status>;
+  cancel(idOrHandle: string, options?: CallOptions): Promise<void>;
+  async cancel(message: string | { id: string }, options?: CallOptions): Promise<unknown> {
+    const isHandle = typeof message !== "object" && !namesMessage(String(message));
+    if (isHandle) return this.call(this.requests.discardByHandle(message), options);
+    return new Status(await this.call(this.requests.cancel(idOf(message)), options));
   }
 
   /** Ends a message's backoff, delay or wait for its delivery time. It keeps its retry count. */

@@ -14,6 +14,7 @@ export interface Success {
   status: number;
   id?: string;
   copies?: number;
+  resultToken?: string;
   /** When a renewed lease ends. */
   deadline?: number;
 }

@@ -4,19 +4,30 @@ import assert from "node:assert";
 import type { Success } from "./batch.js";
 import type { Received } from "./delivery.js";
 import type { Encoded } from "./message.js";
+import type { Settle } from "./requests.js";
 import type { ErrorBody } from "./retry.js";
+import { wholeSeconds } from "./time.js";
 
 const MEDIA_TYPE = "application/vnd.spoolraft.batch";
-export const CONTENT_TYPE = `${MEDIA_TYPE};copies=1`;
+export const CONTENT_TYPE = `${MEDIA_TYPE};copies=1;results=1`;
 export const ACCEPT = `${MEDIA_TYPE};traceparent=1;metadata=1;routing=1;stable=1;priority=1`;
 const VERSION = 1;
 
-const Kind = { outcomes: 3, deliveries: 7, sends: 8, deliveriesWithPriorities: 9, ackAndSends: 11 } as const;
+const Kind = {
+  outcomes: 3,
+  settlements: 6,
+  deliveries: 7,
+  sends: 8,
+  deliveriesWithPriorities: 9,
+  ackAndSends: 11,
+} as const;
+const Operation = { ack: 1, nack: 2, release: 3, fail: 4, discard: 5, postpone: 7, progress: 8 } as const;
 
 // These flags announce the optional parts of an item.
 const Option = { deliverAt: 1, priority: 2 } as const;
 const Send = { delay: 1, key: 2, keyHash: 4, trace: 8, attributes: 16, group: 32, tenant: 64 } as const;
-const Outcome = { id: 1, error: 8, copies: 16 } as const;
+const Outcome = { id: 1, error: 8, copies: 16, resultToken: 32 } as const;
+const Settlement = { delay: 1, reason: 2, output: 8 } as const;
 const Metadata = { trace: 1, attributes: 2, group: 4, reason: 8, origin: 16, tenant: 32, topic: 64, ids: 128 } as const;
 
 // The head of an item is built as a string with one character for each byte, which is quicker than small buffers.
@@ -67,7 +78,7 @@ function sendHead({ fields }: Encoded): string {
   return options.encoded + parts.encoded;
 }
 
-function encodeBatch(kind: number, heads: string[], messages: Encoded[]): Buffer {
+function encodeBatch(kind: number, heads: string[], messages: { body: Buffer }[]): Buffer {
   const start = String.fromCharCode(VERSION, kind) + number(heads.length);
   const prefixes = heads.map((head, i) => number(head.length + messages[i].body.length) + head);
   const size = prefixes.reduce((sum, prefix, i) => sum + prefix.length + messages[i].body.length, start.length);
@@ -87,6 +98,21 @@ export function encodeSends(messages: Encoded[]): Buffer {
 export function encodeAckAndSends(leases: string[], messages: Encoded[]): Buffer {
   const heads = messages.map((message, i) => text(leases[i]) + sendHead(message));
   return encodeBatch(Kind.ackAndSends, heads, messages);
+}
+
+/** Returns all of an item of the kind `settlements` but its lease. */
+function settlementHead({ op, delayMs, reason, output }: Settle): string {
+  const parts = new Parts();
+  const delaySeconds = wholeSeconds(delayMs);
+  if (delaySeconds !== undefined) parts.add(Settlement.delay, number(delaySeconds));
+  if (reason) parts.add(Settlement.reason, text(reason));
+  if (output) parts.add(Settlement.output, number(output.length) + Buffer.from(output).toString("latin1"));
+  return String.fromCharCode(Operation[op]) + parts.encoded;
+}
+
+export function encodeSettlements(settles: Settle[]): Buffer {
+  const leases = settles.map(({ lease }) => ({ body: Buffer.from(lease) }));
+  return encodeBatch(Kind.settlements, settles.map(settlementHead), leases);
 }
 
 /** Reads a batch, and throws if it is malformed. */
@@ -158,6 +184,7 @@ export function decodeOutcomes(body: Buffer): SendOutcome[] {
       outcome.error = details ? { ...error, details: JSON.parse(details) } : error;
     }
     if (flags & Outcome.copies) outcome.copies = reader.number();
+    if (flags & Outcome.resultToken) outcome.resultToken = reader.text();
     return outcome;
   });
 }

@@ -2,11 +2,12 @@ import { randomUUID } from "node:crypto";
 import { Admin, type AnyPayloads, type CallOptions, type Name } from "./admin.js";
 import { Batch } from "./batch.js";
 import { checkMs, checkOptions } from "./check.js";
-import { Delivery } from "./delivery.js";
-import { BatchError, requestError, SpoolraftError } from "./errors.js";
+import { Delivery, type Reporter } from "./delivery.js";
+import { BatchError, leaseIsGone, requestError, SpoolraftError } from "./errors.js";
 import {
   type Encoded,
   encode,
+  encodePayload,
   fitsHeaders,
   type Message,
   type MessageOptions,
@@ -17,14 +18,18 @@ import {
 import { sendThrough } from "./middleware.js";
 import { Receive } from "./receive.js";
 import type { Destination, Settle } from "./requests.js";
-import { ERROR_PAUSE } from "./retry.js";
+import { ERROR_PAUSE, Failure, isTemporary } from "./retry.js";
+import { itemOf, type MessageRef, Status, UnsuccessfulError } from "./status.js";
 import { clamp, now, sleepUntil } from "./time.js";
+import { Waiter } from "./waiter.js";
+import { log } from "./worker/log.js";
 import { Writer } from "./writer.js";
 import { AckAndSend, Send, Settling } from "./writes.js";
 
 const ABANDON_FOR = 1000; // It limits the cleanup after a receive that was aborted or failed.
+const REPORT_FOR = 3000; // A handler waits this long for its report, so that an outage does not hold up its job.
 const SETTLE_OPTIONS = {
-  ack: [],
+  ack: ["result"],
   discard: [],
   nack: ["delayMs", "reason"],
   release: ["delayMs"],
@@ -49,6 +54,8 @@ export interface Settlement {
   delayMs?: number;
   /** It applies to a nack or a fail. */
   reason?: string;
+  /** It applies to an ack, and is encoded like a payload. */
+  result?: unknown;
 }
 
 /**
@@ -58,6 +65,7 @@ export interface Settlement {
  */
 export class Client<P extends object = AnyPayloads> extends Admin<P> {
   readonly #writer = new Writer(this.transport);
+  readonly #waiter = new Waiter(this.transport, this.requests);
 
   /** Stores a message once, with retries. Strings and bytes are stored as they are, and any other payload as JSON. */
   async send<Q extends Name<P>>(queue: Q, payload: P[Q], options?: SendOptions): Promise<Sent> {
@@ -125,6 +133,40 @@ export class Client<P extends object = AnyPayloads> extends Admin<P> {
     return results.map((result, i) => (result instanceof SpoolraftError ? result : sentAs(messages[i], result)));
   }
 
+  /** Sends a message to a queue that keeps results, and waits for it. With a `dedupKey`, a repeat gets the first result. */
+  async sendAndWait<R = unknown, Q extends Name<P> = Name<P>>(
+    queue: Q,
+    payload: P[Q],
+    options?: SendOptions,
+  ): Promise<Status<R>> {
+    return this.wait(await this.send(queue, payload, options), { signal: options?.signal });
+  }
+
+  /**
+   * Waits until a message has ended, and throws an UnsuccessfulError unless it has succeeded. It outlasts any outage, so
+   * limit it with `signal`, which makes it throw an UnfinishedError.
+   */
+  async wait<R = unknown>(ref: MessageRef, options: CallOptions = {}): Promise<Status<R>> {
+    checkOptions(options, "signal");
+    const status = await this.#waiter.one(ref, options.signal);
+    if (status.state !== "succeeded") throw new UnsuccessfulError(status);
+    return status as Status<R>;
+  }
+
+  /** Waits until any number of messages have ended in any way, and returns their statuses in order. */
+  async waitAll<R = unknown>(refs: Iterable<MessageRef>, options: CallOptions = {}): Promise<Status<R>[]> {
+    checkOptions(options, "signal");
+    if (typeof refs === "string") throw new TypeError("Pass a list of messages, or call wait.");
+    return (await this.#waiter.all([...refs], options.signal)) as Status<R>[];
+  }
+
+  /** Returns the status of a message with its progress or its result, without waiting. */
+  async status<R = unknown>(ref: MessageRef, options?: CallOptions): Promise<Status<R>> {
+    const [item] = await this.call(this.requests.wait([itemOf(ref)], "all", 0), options);
+    if (item instanceof Failure) throw item.error;
+    return new Status(item);
+  }
+
   /** Leases the next message, or returns undefined if none comes in time. The lease is not renewed after the call. */
   async receive<Q extends Name<P>>(queue: Q, options?: ReceiveOptions): Promise<Delivery<P[Q]> | undefined> {
     return (await this.receiveBatch(queue, 1, options))[0];
@@ -141,11 +183,12 @@ export class Client<P extends object = AnyPayloads> extends Admin<P> {
     checkMs("waitMs", waitMs, { zero: true });
     checkMs("leaseMs", leaseMs);
     const waitEnd = now() + waitMs;
+    const reporter = this.reporterFor(queue);
     for (;;) {
       const poll = { queue, key: randomUUID(), count, waitMs: clamp(waitEnd - now(), 0, waitMs), leaseMs, perGroup };
       const receive = new Receive(this.transport, this.requests, poll);
       const result = await receive.call(this.transport.pace({ signal })).catch(requestError);
-      if (!(result instanceof SpoolraftError)) return result.items.map((item) => new Delivery(item));
+      if (!(result instanceof SpoolraftError)) return result.items.map((item) => new Delivery(item, reporter));
       if (result.kind === "rate_limited") {
         const resume = Math.min(now() + (result.retryAfterMs || ERROR_PAUSE), waitEnd);
         await sleepUntil(() => (signal?.aborted ? 0 : resume));
@@ -157,8 +200,8 @@ export class Client<P extends object = AnyPayloads> extends Admin<P> {
     }
   }
 
-  /** Removes a processed message. */
-  async ack(delivery: Delivery, options?: CallOptions): Promise<void> {
+  /** Removes a processed message, and atomically stores its result if it has one. */
+  async ack(delivery: Delivery, options?: CallOptions & { result?: unknown }): Promise<void> {
     return this.#settle({ ...options, delivery, op: "ack" });
   }
 
@@ -204,7 +247,8 @@ export class Client<P extends object = AnyPayloads> extends Admin<P> {
   async settleBatch(settlements: Iterable<Settlement>, options: CallOptions = {}): Promise<void> {
     checkOptions(options, "signal");
     const listed = [...settlements];
-    const results = new Batch(this.transport, this.requests.settleBatch, options).run(listed.map(checked));
+    const batch = new Batch(this.transport, this.requests.settleBatch, options);
+    const results = batch.run(listed.map(checked), ({ output }) => ({ size: output?.length ?? 0, idempotent: true }));
     for (const [i, { delivery }] of listed.entries()) delivery.leaseState.track(results.then((all) => orThrow(all[i])));
     allOrThrow((await results).map((result) => (result instanceof SpoolraftError ? result : undefined)));
   }
@@ -253,6 +297,33 @@ export class Client<P extends object = AnyPayloads> extends Admin<P> {
       throw error;
     });
   }
+
+  /** Stores the progress of a delivery in place of the last report. In a handler, use `delivery.report`. */
+  async report(delivery: Delivery, progress: unknown, options: CallOptions = {}): Promise<void> {
+    checkOptions(options, "signal");
+    const report: Settle = { lease: leaseOf(delivery), op: "progress", output: encodePayload(progress) };
+    await this.#writer.make(new Settling(this.requests, report, options.signal)).catch(async (error) => {
+      if (leaseIsGone(error)) await delivery.leaseState.lose();
+      throw error;
+    });
+  }
+
+  /** @internal Returns the `report` of a queue's deliveries. */
+  reporterFor(queue: string): Reporter {
+    return async (delivery, progress) => {
+      const error = await this.report(delivery, progress, { signal: AbortSignal.timeout(REPORT_FOR) }).catch(
+        requestError,
+      );
+      if (!error) return;
+      if (leaseIsGone(error)) delivery.signal.throwIfAborted();
+      if (!isTemporary(error)) throw error;
+      log(
+        "warn",
+        queue,
+        `The progress of message ${delivery.id} may not be stored, and its job goes on: ${error.message}`,
+      );
+    };
+  }
 }
 
 function leaseOf(delivery: Delivery): string {
@@ -262,14 +333,15 @@ function leaseOf(delivery: Delivery): string {
 }
 
 function checked(settlement: Settlement): Settle {
-  const { delivery, op, delayMs, reason } = settlement;
+  const { delivery, op, delayMs, reason, result } = settlement;
   if (!Object.hasOwn(SETTLE_OPTIONS, op)) {
     throw new TypeError(`op must be ack, nack, release, fail or discard, but is ${op}.`);
   }
   checkOptions(settlement, "delivery", "op", ...SETTLE_OPTIONS[op]);
   checkMs("delayMs", delayMs, { zero: true });
   if (reason !== undefined && typeof reason !== "string") throw new TypeError("reason must be a string.");
-  return { lease: leaseOf(delivery), op, delayMs, reason };
+  const output = result === undefined ? undefined : encodePayload(result);
+  return { lease: leaseOf(delivery), op, delayMs, reason, output };
 }
 
 function orThrow<T>(result: T | SpoolraftError): T {

@@ -36,6 +36,9 @@ const ABORT_ERRORS = {
   lost: ["The lease was lost.", "AbortError"],
 } as const;
 
+/** Stores the progress of a delivery for its handler. */
+export type Reporter = (delivery: Delivery, progress: unknown) => Promise<void>;
+
 /** A received message, which is leased until it is settled or the lease expires. */
 export class Delivery<T = unknown> {
   readonly id: string;
@@ -56,12 +59,14 @@ export class Delivery<T = unknown> {
   readonly firstId?: string;
   readonly #item: Received;
   readonly #state = new LeaseState();
+  readonly #reporter: Reporter | undefined;
   #data: unknown;
 
   /** @internal */
-  constructor(item: Received) {
+  constructor(item: Received, reporter?: Reporter) {
     item.body = Buffer.from(item.body); // A delivery that is kept must not keep its whole response in memory.
     this.#item = item;
+    this.#reporter = reporter;
     this.id = item.id;
     this.retries = item.retries;
     this.priority = item.priority ?? 0;
@@ -133,6 +138,21 @@ export class Delivery<T = unknown> {
     return this.#state.cancelReason;
   }
 
+  /**
+   * Stores the job's progress, which is encoded like a payload. If the message was cancelled or its lease is lost, it
+   * aborts `signal` and throws its reason. In an outage, it gives up after three seconds with a warning.
+   */
+  get report(): (progress: unknown) => Promise<void> {
+    const reporter = this.#reporter;
+    // It is a bound function, because handlers destructure their delivery.
+    return (progress) => {
+      if (!reporter) throw new TypeError("Only a message that was received has progress.");
+      const reported = reporter(this, progress);
+      reported.catch(() => {}); // The ack may overtake a report that is not awaited, which must not end the process.
+      return reported;
+    };
+  }
+
   /** @internal */
   get leaseState(): LeaseState {
     return this.#state;
@@ -163,6 +183,10 @@ export class LeaseState {
   duplicate: unknown;
   /** Whether an ack-and-send was refused because the spool or a node is full. */
   foundNoRoom = false;
+  /** A worker sets it if the queue keeps results. */
+  maxResultBytes: number | undefined;
+  /** What the handler has returned, if the queue keeps it. */
+  result: Uint8Array | undefined;
   /** Tells middleware that the worker has stopped waiting for the handler. */
   onAbandon: ((error: Error) => void) | undefined;
   /** It resolves when the application's own settlements have ended. */

@@ -21,6 +21,7 @@ export {
 export type { Message, MessageOptions, Sent } from "./message.js";
 export type { Middleware, Sending } from "./middleware.js";
 export type {
+  FinishedMessage,
   Found,
   GoneMessage,
   Job,
@@ -37,6 +38,7 @@ export type {
   TopicSettings,
   Trail,
 } from "./resources.js";
+export { type MessageRef, type Output, type State, type Status, UnfinishedError, UnsuccessfulError } from "./status.js";
 export type { Handler } from "./worker/handler.js";
 export { runWorkers } from "./worker/signals.js";
 export { Worker, type WorkerOptions } from "./worker/worker.js";

@@ -191,8 +191,8 @@ export class Link {
   }
 
   /** Reports whether a request is safe and cheap to repeat, and whether the client would repeat it. */
-  #isExpendable({ idempotent, body, wait, query }: Exchange): boolean {
-    const strandsLeases = wait !== undefined && !query?.receiveKey;
+  #isExpendable({ idempotent, body, wait, query, readOnly }: Exchange): boolean {
+    const strandsLeases = wait !== undefined && !readOnly && !query?.receiveKey;
     return idempotent && !strandsLeases && (body?.length ?? 0) <= LARGE_BODY && this.#config.retryForMs > 0;
   }
 

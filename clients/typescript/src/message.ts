@@ -51,6 +51,8 @@ export interface Sent {
   duplicate: boolean;
   /** How many queues a publish reached. It is absent for a repeat. */
   copies?: number;
+  /** Lets an API key that cannot read payloads wait for this message, or cancel it. */
+  resultToken?: string;
 }
 
 /** A checked copy of a message, which the caller can no longer change between attempts. */
@@ -129,9 +131,10 @@ export function sizeOf({ body, attributesHeader = "" }: Encoded): number {
 }
 
 /** Returns the result of a message that a batch has stored. */
-export function sentAs({ keyed }: Encoded, { id, status, copies }: Success): Sent {
+export function sentAs({ keyed }: Encoded, { id, status, copies, resultToken }: Success): Sent {
   const sent: Sent = { id: String(id), duplicate: keyed && status === 200 };
   if (copies !== undefined) sent.copies = copies;
+  if (resultToken) sent.resultToken = resultToken;
   return sent;
 }
 
@@ -155,7 +158,7 @@ export function encodeKey(dedupKey: string | undefined): { dedupString?: string;
   return { dedupHash: createHash("sha256").update(key).digest("hex").slice(0, 32) };
 }
 
-function encodePayload(payload: unknown): Buffer {
+export function encodePayload(payload: unknown): Buffer {
   if (typeof payload === "string") return Buffer.from(payload);
   if (types.isAnyArrayBuffer(payload)) return Buffer.from(new Uint8Array(payload));
   if (ArrayBuffer.isView(payload)) {

@@ -18,7 +18,10 @@ export interface Sending {
 export interface Middleware {
   /** Wraps one call with its retries. The caller gets the result of `next`, and a later error is only a warning. */
   send?(sending: Sending, next: () => Promise<readonly Sent[]>): unknown;
-  /** Wraps one call of a worker's handler. An error counts as the handler's, but catching one does not ack. */
+  /**
+   * Wraps one call of a worker's handler, to whose return value `next` resolves. It cannot replace that result. An error
+   * counts as the handler's, but catching one does not ack.
+   */
   handle?(queue: string, delivery: Delivery, next: () => Promise<unknown>): unknown;
 }
 

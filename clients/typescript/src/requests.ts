@@ -2,13 +2,22 @@
 
 import assert from "node:assert";
 import type { Outcomes, Success } from "./batch.js";
-import { ACCEPT, CONTENT_TYPE, decodeDeliveries, decodeOutcomes, encodeAckAndSends, encodeSends } from "./binary.js";
+import {
+  ACCEPT,
+  CONTENT_TYPE,
+  decodeDeliveries,
+  decodeOutcomes,
+  encodeAckAndSends,
+  encodeSends,
+  encodeSettlements,
+} from "./binary.js";
 import { checkText } from "./check.js";
 import { Inspected, type Received } from "./delivery.js";
 import type { Fields, Head, Response } from "./link.js";
 import { type Encoded, encodeKey, type Sent } from "./message.js";
 import type { MessageState, Trail } from "./resources.js";
 import { type ErrorBody, Failure } from "./retry.js";
+import type { StatusItem, WaitItem } from "./status.js";
 import { now, wholeSeconds } from "./time.js";
 import type { Request } from "./transport.js";
 
@@ -22,10 +31,15 @@ export interface Destination {
 
 export interface Settle {
   lease: string;
-  op: "ack" | "nack" | "release" | "postpone" | "fail" | "discard";
+  op: "ack" | "nack" | "release" | "postpone" | "fail" | "discard" | "progress";
   delayMs?: number;
   reason?: string;
+  /** The result of an ack, or the progress. */
+  output?: Uint8Array;
 }
+
+/** How many of its messages must end before a wait gets its response. */
+export type Until = "any" | "all";
 
 /** What a receive or a renewal asks of its leases. */
 export interface Terms {
@@ -63,6 +77,8 @@ export interface Grant {
   queueBackoff: boolean;
   /** For how long its only item, a last attempt, may hold up other jobs in order to run alone. */
   aloneMs: number;
+  /** It is absent if the queue keeps no results. */
+  maxResultBytes?: number;
 }
 
 function segment(what: string, name: string): string {
@@ -138,6 +154,16 @@ export class Requests {
     };
   }
 
+  wait(items: WaitItem[], until: Until, waitMs: number): Request<(StatusItem | Failure)[]> {
+    const read = (response: Response) => readOutcomes<StatusItem>(response, items.length, false);
+    const request = post(`${this.spool}/wait`, read, { until, waitSeconds: wholeSeconds(waitMs) });
+    return { ...request, ...json({ items }), readOnly: true, wait: waitMs };
+  }
+
+  cancel(id: string): Request<StatusItem> {
+    return { ...resource<StatusItem>("POST", `${this.spool}/cancel`, "state"), query: { id } };
+  }
+
   discardByHandle(handle: string): Request<undefined> {
     return this.#withHandle("discard", handle, expectStatus(204));
   }
@@ -190,7 +216,7 @@ export class Requests {
 
   sendBatch(to: Destination, messages: Encoded[]): Request<Outcomes> {
     return {
-      ...post(`${this.#sendPath(to)}-batch`, (response) => readAllSent(response, messages.length, false)),
+      ...post(`${this.#sendPath(to)}-batch`, (response) => readBinaryOutcomes(response, messages.length, false)),
       headers: { "Content-Type": CONTENT_TYPE },
       body: encodeSends(messages),
       idempotent: messages.every((message) => message.keyed),
@@ -198,7 +224,7 @@ export class Requests {
   }
 
   ackAndSendBatch(leases: string[], to: Destination, messages: Encoded[]): Request<Outcomes> {
-    const read = (response: Response) => readAllSent(response, messages.length, true);
+    const read = (response: Response) => readBinaryOutcomes(response, messages.length, true);
     return {
       ...post(`${this.spool}/ack-and-send-batch`, read, { repeatable: "true" }),
       headers: { "Content-Type": CONTENT_TYPE, ...targetHeader(to) },
@@ -240,7 +266,8 @@ export class Requests {
     return preferring(request, leasePreferences(poll));
   }
 
-  settle({ lease, op, delayMs, reason }: Settle): Request<undefined> {
+  settle({ lease, op, delayMs, reason, output }: Settle): Request<undefined> {
+    if (output) return this.#storeOutput(lease, op, output);
     return {
       ...post(`${this.spool}/${op}`, expectStatus(204), { repeatable: "true" }),
       headers: {
@@ -251,7 +278,28 @@ export class Requests {
     };
   }
 
+  #storeOutput(lease: string, op: Settle["op"], output: Uint8Array): Request<undefined> {
+    const request =
+      op === "ack"
+        ? post(`${this.spool}/ack-with-result`, expectStatus(204), { repeatable: "true" })
+        : post(`${this.spool}/progress`, expectStatus(204));
+    const headers = { "Content-Type": "application/octet-stream", "Spooler-Lease": lease };
+    return { ...request, headers, body: Buffer.from(output), ofLeases: true };
+  }
+
+  /** It is binary, because a result of the largest size would not fit into a request as base64. */
+  #settleWithOutputs(settles: Settle[]): Request<Outcomes> {
+    const read = (response: Response) => readBinaryOutcomes(response, settles.length, true);
+    return {
+      ...post(`${this.spool}/settle-batch`, read, { repeatable: "true" }),
+      headers: { "Content-Type": CONTENT_TYPE },
+      body: encodeSettlements(settles.map((each) => (each.reason ? { ...each, reason: truncate(each.reason) } : each))),
+      ofLeases: true,
+    };
+  }
+
   readonly settleBatch = (settles: Settle[]): Request<Outcomes> => {
+    if (settles.some(({ output }) => output)) return this.#settleWithOutputs(settles);
     const items = settles.map(({ lease, op, delayMs, reason }) => ({
       lease,
       op,
@@ -326,9 +374,10 @@ function truncate(reason: string): string {
 }
 
 function readSent({ status, headers }: Response, keyed: boolean): Sent {
-  const { "spooler-message-id": id, "spooler-copies": copies } = headers;
+  const { "spooler-message-id": id, "spooler-copies": copies, "spoolraft-result-token": resultToken } = headers;
   assert(id, "The id is missing.");
-  return { id, duplicate: keyed && status === 200, ...(copies && { copies: Number(copies) }) };
+  const duplicate = keyed && status === 200;
+  return { id, duplicate, ...(copies && { copies: Number(copies) }), ...(resultToken && { resultToken }) };
 }
 
 function readInspected<T>({ headers, body }: Response): Inspected<T> {
@@ -358,8 +407,10 @@ function readInspected<T>({ headers, body }: Response): Inspected<T> {
   });
 }
 
-function readOutcomes(response: Response, count: number, receipt: boolean): Outcomes {
-  const items: (Success & ErrorBody & { retryAfterSeconds?: number })[] = JSON.parse(response.body.toString()).items;
+function readOutcomes<T = Success>(response: Response, count: number, receipt: boolean): (T | Failure)[] {
+  const items: (T & Success & ErrorBody & { retryAfterSeconds?: number })[] = JSON.parse(
+    response.body.toString(),
+  ).items;
   assert.equal(items.length, count);
   return items.map((item) => {
     if (item.status >= 200 && item.status < 300) return item;
@@ -367,7 +418,7 @@ function readOutcomes(response: Response, count: number, receipt: boolean): Outc
   });
 }
 
-function readAllSent({ body }: Response, count: number, receipt: boolean): Outcomes {
+function readBinaryOutcomes({ body }: Response, count: number, receipt: boolean): Outcomes {
   const outcomes = decodeOutcomes(body);
   assert.equal(outcomes.length, count);
   return outcomes.map((outcome) => (outcome.error ? failedItem(outcome.status, outcome.error, receipt) : outcome));
@@ -400,7 +451,8 @@ function readGrant(response: Response): Grant {
   const settled = response.headers["spoolraft-settled"] === "true";
   const queueBackoff = response.headers["spooler-retry-backoff"] === "true";
   const aloneMs = Number(response.headers["spoolraft-alone-ms"] ?? 0);
-  return { items, body, settled, deadlines, took, queueBackoff, aloneMs };
+  const maxResultBytes = Number(response.headers["spoolraft-max-result-bytes"]) || undefined;
+  return { items, body, settled, deadlines, took, queueBackoff, aloneMs, maxResultBytes };
 }
 
 /** Uses only the server's clock, because the client's may differ. */

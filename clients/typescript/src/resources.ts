@@ -11,6 +11,8 @@ export interface QueueSettings {
   dedupWindowSeconds?: number;
   /** With 0, the default, messages never expire. */
   retentionSeconds?: number;
+  /** How long the status and the result of a finished message are kept. With 0, the default, nothing is. */
+  resultRetentionSeconds?: number;
   recvRateLimit?: { intervalMicros: number; burst: number } | null;
   tenantConcurrency?: number;
   /** A new message replaces the waiting one of its group. It needs a dead-letter queue, and is fixed at creation. */
@@ -25,7 +27,9 @@ type Counter = `${"added" | "acked" | "nacked" | "released" | "failed" | "discar
 type Open = Record<string, unknown>;
 
 /** Each is absent while it is 0. */
-interface CoalescingStats {
+interface OptionalStats {
+  results?: number;
+  resultBytes?: number;
   replacedTotal?: number;
   postponedSeconds?: number;
   ungroupedTotal?: number;
@@ -37,7 +41,7 @@ export interface Queue extends Open {
   createdAt: string;
   state: "active" | "draining";
   settings: QueueSettings;
-  stats: Record<MessageState | Counter | "total" | "dataBytes", number> & CoalescingStats & Open;
+  stats: Record<MessageState | Counter | "total" | "dataBytes", number> & OptionalStats & Open;
   /** Why the queue may not behave as its settings suggest. */
   warnings?: string[];
 }
@@ -95,6 +99,27 @@ export interface GoneMessage extends Open {
   endedBetween?: { from: string; to: string };
   /** Its `queue` is absent if that has been deleted. */
   movedTo?: { queue?: string; id: string };
+}
+
+export interface StatusFields {
+  id: string;
+  queue?: string;
+  tenant?: string;
+  attempts?: number;
+  createdAt?: string;
+  startedAt?: string;
+  finishedAt?: string;
+  expiresAt?: string;
+  failedBy?: string;
+  reason?: string;
+  nextId?: string;
+}
+
+/** A message that has left a queue which keeps results. */
+export interface FinishedMessage extends StatusFields, Open {
+  state: "succeeded" | "failed" | "cancelled" | "expired" | "replaced" | "continued" | "moved";
+  /** The size of its result. It is absent if that is 0. */
+  resultBytes?: number;
 }
 
 export type Found = { queue: string; dedupUntil?: string } & (MessageInfo | GoneMessage);

@@ -4,13 +4,13 @@ import { randomUUID } from "node:crypto";
 import type { AnyPayloads, Name } from "./admin.js";
 import { checkOptions } from "./check.js";
 import { Client } from "./client.js";
-import { Delivery, type Received } from "./delivery.js";
+import { Delivery, type Reporter } from "./delivery.js";
 import { hasKind, NotNowError, requestError, SpoolraftError } from "./errors.js";
-import { expectStatus, resource } from "./requests.js";
+import { expectStatus, type Grant, resource } from "./requests.js";
 import type { MessageState, Queue } from "./resources.js";
 import { serverUrl } from "./test-server.js";
 import { now, sleep } from "./time.js";
-import { type Handler, handle } from "./worker/handler.js";
+import { type Handler, handle, keepingResult } from "./worker/handler.js";
 
 const LEASE = 24 * 3600_000; // It outlasts a pause in a debugger.
 const MAX_DELIVERIES = 100;
@@ -29,6 +29,10 @@ export interface Attempt<T = unknown> {
   delivery: Delivery<T>;
   /** What the handler threw, if anything. */
   error?: unknown;
+  /** What the handler returned. */
+  result?: unknown;
+  /** What the handler passed to `report`, in order. */
+  progress: unknown[];
 }
 
 /** The context of a test in Node's test runner or in Vitest. */
@@ -89,9 +93,9 @@ class TestSpool<P extends object = AnyPayloads> {
     const attempts: Attempt<P[Q]>[] = [];
     const counts = new Map<string, number>();
     const errors = new Map<string, unknown>();
-    for (let item = await this.#next(queue); item; item = await this.#next(queue)) {
-      const { id } = item;
-      const made = await this.#process(item, handler, options);
+    for (let grant = await this.#next(queue); grant; grant = await this.#next(queue)) {
+      const { id } = grant.items[0];
+      const made = await this.#process(queue, grant, handler, options);
       attempts.push(...made);
       const error = made.at(-1)?.error;
       const failed = error !== undefined && !(error instanceof NotNowError);
@@ -111,9 +115,9 @@ class TestSpool<P extends object = AnyPayloads> {
   }
 
   /** Returns nothing only once all dead letters have moved, which may unblock an ordered group. */
-  async #next(queue: string): Promise<Received | undefined> {
-    const item = await this.#receive(queue);
-    if (item) return item;
+  async #next(queue: string): Promise<Grant | undefined> {
+    const grant = await this.#receive(queue);
+    if (grant) return grant;
     for (const deadline = now() + MOVE_WITHIN; await this.#hasDeadLetters(queue); await sleep(POLL_EVERY)) {
       if (now() > deadline) throw new Error(`The failed messages of ${queue} did not move to its dead-letter queue.`);
     }
@@ -132,31 +136,46 @@ class TestSpool<P extends object = AnyPayloads> {
     }
   }
 
-  async #receive(queue: string): Promise<Received | undefined> {
+  async #receive(queue: string): Promise<Grant | undefined> {
     const request = this.client.requests.receive({ queue, key: randomUUID(), count: 1, waitMs: 0, leaseMs: LEASE });
     for (;;) {
       const result = await this.client.call(request).catch(requestError);
-      if (!(result instanceof SpoolraftError)) return result.items[0];
+      if (!(result instanceof SpoolraftError)) return result.items.length > 0 ? result : undefined;
       if (result.kind !== "rate_limited") throw result;
       if ((await this.client.getQueue(queue)).stats.visible === 0) return undefined;
       await sleep(result.retryAfterMs);
     }
   }
 
-  async #process<T>(item: Received, handler: Handler<T>, { twice }: DrainOptions): Promise<Attempt<T>[]> {
+  async #process<T>(queue: string, grant: Grant, handler: Handler<T>, { twice }: DrainOptions): Promise<Attempt<T>[]> {
     const attempts: Attempt<T>[] = [];
     let settled = false;
     for (;;) {
-      const delivery = new Delivery<T>(structuredClone(item));
-      const { op, reason, delayMs, error } = await handle(handler, delivery);
+      const progress: unknown[] = [];
+      const reporter: Reporter = async (delivery, value) => {
+        progress.push(value);
+        if (!settled) await this.client.reporterFor(queue)(delivery, value);
+      };
+      const delivery = new Delivery<T>(structuredClone(grant.items[0]), reporter);
+      delivery.leaseState.maxResultBytes = settled ? undefined : grant.maxResultBytes;
+      const attempt: Attempt<T> = { delivery, progress };
+      const observed = keepingResult<T>(async () => {
+        attempt.result = await handler(delivery);
+        return attempt.result;
+      });
+      const { op, reason, delayMs, output, error } = await handle(observed, delivery);
       // A second call cannot settle the lease again, which is no fault of the handler.
       const threw = reason && !(settled && hasKind(error, "stale_token"));
-      attempts.push(threw ? { delivery, error: error ?? new Error(reason) } : { delivery });
+      if (threw) attempt.error = error ?? new Error(reason);
+      attempts.push(attempt);
       settled ||= op === "none";
       if (twice && !threw && attempts.length === 1) continue;
       if (settled || op === "none") return attempts;
       if (op === "postpone") await this.client.postpone(delivery, { reason, delayMs });
-      else await this.client.settleBatch([{ delivery, op, reason, delayMs: op === "nack" ? 0 : undefined }]);
+      else
+        await this.client.settleBatch([
+          { delivery, op, reason, result: output, delayMs: op === "nack" ? 0 : undefined },
+        ]);
       return attempts;
     }
   }

@@ -110,11 +110,11 @@ export class Transport {
   }
 
   /**
-   * Makes one attempt, for the messages at `positions` if it is part of a call. Single settlements and
-   * renewals have no body, so they never wait behind sends.
+   * Makes one attempt, for the messages at `positions` if it is part of a call. Settlements and single
+   * renewals never wait behind sends, and a long poll holds up none.
    */
   async attempt<T>(request: Request<T>, pace: Pace, send?: SendCall, positions?: number[]): Promise<T | Failure> {
-    if (!request.body || request.ofLeases) return this.#attempt(request, pace);
+    if (!request.body || request.ofLeases || request.wait) return this.#attempt(request, pace);
     if (await this.#turns.take(pace)) {
       const result = send ? this.#attemptInCall(request, pace, send, positions) : this.#attempt(request, pace);
       return result.finally(() => this.#turns.pass());

@@ -95,8 +95,8 @@ export class AckAndSend implements Write<Sent> {
 }
 
 export class Settling implements Write<undefined> {
-  readonly lane = "settle";
-  readonly size = 0;
+  readonly lane: string | undefined;
+  readonly size: number;
   readonly idempotent = true;
   readonly stores = false;
 
@@ -104,7 +104,10 @@ export class Settling implements Write<undefined> {
     private readonly requests: Requests,
     private readonly settle: Settle,
     readonly signal: AbortSignal | undefined,
-  ) {}
+  ) {
+    this.size = settle.output?.length ?? 0;
+    if (this.size <= MAX_MESSAGE_BYTES) this.lane = settle.op === "progress" ? "progress" : "settle";
+  }
 
   request(): Request<undefined> {
     return this.requests.settle(this.settle);

@@ -25,6 +25,8 @@ export async function onlyCompiled(mail: Delivery<Queues["mails"]>) {
   await client.ackAndSend(mail, "q", { id: mail.data.to.length });
   await (await testSpool<Queues>()).drain("mails", ({ data }) => data.to);
   (await (await testSpool<Queues>()).sent("mails")).push(mail);
+  await mail.report((await client.sendAndWait<{ total: number }>("q", { id: 1 })).data.total.toFixed());
+  await client.ack(mail, { result: (await client.status((await client.cancel(mail)).id)).progress?.bytes });
   // @ts-expect-error The payload belongs to another queue.
   await client.send("q", mail.data);
   // @ts-expect-error So does this one.

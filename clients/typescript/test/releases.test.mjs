@@ -26,9 +26,11 @@ function copyPublic(from, to, edit = (text) => text) {
   }
 }
 
-/** A Worker has private members, so a program can pass runWorkers only today's. The class itself is still compared. */
-const withTodaysWorkers = (text) =>
-  text.replace("...workers: Worker<", '...workers: import("../../now/index.js").Worker<');
+/** A Worker and a Client have private members, so a program can pass only today's. The classes are still compared. */
+const withTodaysArguments = (text) =>
+  text
+    .replace("...workers: Worker<", '...workers: import("../../now/index.js").Worker<')
+    .replace("constructor(client: Client<", 'constructor(client: import("../../now/index.js").Client<');
 
 /** Returns the lines of a program that compiles only if an entry point still offers what the released one did. */
 function comparison(entry, declarations, values) {
@@ -48,7 +50,7 @@ function comparison(entry, declarations, values) {
 
 /** Compares the release in dir with today's declarations after an edit. It returns the breaks and the compiler's errors. */
 function compare(dir, edit) {
-  copyPublic(join(dir, "dist"), join(dir, "check/was"), withTodaysWorkers);
+  copyPublic(join(dir, "dist"), join(dir, "check/was"), withTodaysArguments);
   copyPublic(join(root, "dist"), join(dir, "check/now"), edit);
   const programs = {};
   for (const entry of ["index", "testing"]) {

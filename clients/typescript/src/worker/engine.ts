@@ -43,7 +43,7 @@ import {
   type ToEngine,
   type Verdict,
 } from "./protocol.js";
-import { Settler } from "./settler.js";
+import { Settler, TOO_LARGE } from "./settler.js";
 
 const POLL_WAIT = 2000; // A shutdown lets receives finish, because a cancelled one may still lease a message.
 const REPORT_AFTER = 10_000; // A receive is retried for this long before its failure is reported.
@@ -348,7 +348,7 @@ export class Engine {
   }
 
   /** The first `count` messages are for handlers that are idle, unless another receive has taken those. */
-  #offer({ items, body, took, queueBackoff, aloneMs }: Grant, leases: Lease[], count: number): void {
+  #offer({ items, body, took, queueBackoff, aloneMs, maxResultBytes }: Grant, leases: Lease[], count: number): void {
     this.#batch.fit(items.length, took);
     this.#prefetch.noteResponse(items.length, count);
     const atOnce = Math.min(count, this.#idle);
@@ -364,7 +364,7 @@ export class Engine {
     }
     const isPooled = body.length < body.buffer.byteLength;
     const batch = (isPooled ? new Uint8Array(body) : body).buffer as ArrayBuffer;
-    this.#post({ type: "offer", firstJob, batch, board, aloneMs }, [batch]);
+    this.#post({ type: "offer", firstJob, batch, board, aloneMs, maxResultBytes }, [batch]);
   }
 
   async #renewAs(number: number, counts: boolean): Promise<void> {
@@ -526,7 +526,8 @@ export class Engine {
     await this.#settle(job, { op: "nack", reason, delayMs: delayMs ?? (queueBackoff ? undefined : usual) });
   }
 
-  async #settle({ id, lease }: Job, { op, reason, delayMs }: Verdict): Promise<void> {
+  async #settle(job: Job, { op, reason, delayMs, output }: Verdict): Promise<void> {
+    const { id, lease } = job;
     if (op === "none") return;
     // An ack is worth trying even if the lease seems lost, because only the cluster knows.
     if (op !== "ack" && lease.lost) {
@@ -537,7 +538,17 @@ export class Engine {
       lastStart: () => Math.max(start, Math.min(lease.deadline, this.#drainDeadline)) + SETTLE_GRACE,
       firstTimeout: failoverWithin(lease.deadline),
     };
-    const error = await this.#settler.settle({ lease: lease.token, op, reason, delayMs }, limits);
-    if (error) this.#warn(`The ${op} of message ${id} failed, so it may be delivered again`, error);
+    const onDelay =
+      output &&
+      ((cause: SpoolraftError) =>
+        this.#warn(`The result of message ${id} is not stored yet, and will be retried`, cause));
+    const error = await this.#settler.settle({ lease: lease.token, op, reason, delayMs, output }, limits, onDelay);
+    if (!error) return;
+    if (output && error.kind === "results_disabled") return this.#settle(job, { op: "ack" });
+    if (output && error.status === TOO_LARGE) {
+      this.#warn(`The result of message ${id} is too large, so the message fails`, error);
+      return this.#settle(job, { op: "fail", reason: `The result is too large: ${error.message}` });
+    }
+    this.#warn(`The ${op} of message ${id} failed, so it may be delivered again`, error);
   }
 }

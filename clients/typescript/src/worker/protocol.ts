@@ -10,7 +10,8 @@ export const CANCEL_GRACE = 2000;
 
 /**
  * The stage of each job is in shared memory, where the engine can read it while the application's event loop is
- * blocked. A job leaves `offered` by an atomic exchange, so it is either started or withdrawn, and never both.
+ * blocked. A job leaves `offered` by an atomic exchange, so it is either started or withdrawn, and never both. A
+ * job with a result never becomes `succeeded`, because the engine would ack it without that result.
  */
 export const Stage = { offered: 0, started: 1, succeeded: 2, withdrawn: 3 } as const;
 
@@ -35,6 +36,8 @@ export interface Verdict {
   delayMs?: number;
   /** How long the job keeps its slot before it is settled. */
   holdMs?: number;
+  /** The result of an ack. */
+  output?: Uint8Array;
 }
 
 export type ToEngine =
@@ -76,6 +79,8 @@ export interface Offer {
   board: Board;
   /** For how long its only job, a last attempt, may hold up the others in order to run alone. */
   aloneMs: number;
+  /** It is absent if the queue keeps no results. */
+  maxResultBytes?: number;
 }
 
 export type FromEngine =

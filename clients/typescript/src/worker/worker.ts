@@ -4,7 +4,7 @@ import type { AnyPayloads, CallOptions, Name } from "../admin.js";
 import { decodeDeliveries } from "../binary.js";
 import { checkMs, checkOptions, checkText } from "../check.js";
 import type { Client } from "../client.js";
-import { type CancelReason, Delivery } from "../delivery.js";
+import { type CancelReason, Delivery, type Reporter } from "../delivery.js";
 import { describe } from "../errors.js";
 import { wrapHandler } from "../middleware.js";
 import { LONGEST_LEASE } from "../requests.js";
@@ -12,7 +12,7 @@ import { clamp, clearTimeout, LONGEST_DELAY, now, setImmediate, setTimeout, time
 import type { Transport } from "../transport.js";
 import { Admission } from "./admission.js";
 import { gate } from "./gate.js";
-import { type Handler, handle, type Result } from "./handler.js";
+import { type Handler, handle, keepingResult, type Result } from "./handler.js";
 import { log } from "./log.js";
 import {
   CANCEL_GRACE,
@@ -58,6 +58,7 @@ export class Worker<P extends object = AnyPayloads, Q extends Name<P> = Name<P>>
   readonly #plan: Plan;
   readonly #transport: Transport;
   readonly #handler: Handler<P[Q]>;
+  readonly #reporter: Reporter;
   readonly #options: WorkerOptions<P[Q]>;
   readonly #calls = new Map<number, Call<P[Q]>>();
   #slots: Slots | undefined;
@@ -104,7 +105,8 @@ export class Worker<P extends object = AnyPayloads, Q extends Name<P> = Name<P>>
       leaseMs: leaseMs && Math.min(leaseMs, LONGEST_LEASE),
     };
     this.#transport = client.transport;
-    this.#handler = wrapHandler(client.middlewareChain, queue, handler);
+    this.#handler = wrapHandler(client.middlewareChain, queue, keepingResult(handler));
+    this.#reporter = client.reporterFor(queue);
     this.#options = options;
   }
 
@@ -203,7 +205,7 @@ export class Worker<P extends object = AnyPayloads, Q extends Name<P> = Name<P>>
     this.#slots?.add(offer);
   }
 
-  async #start({ firstJob, items, board }: Offer, index: number): Promise<void> {
+  async #start({ firstJob, items, board, maxResultBytes }: Offer, index: number): Promise<void> {
     const job = firstJob + index;
     const time = now();
     const expired = timeOrigin + time >= board.leaseEnds[index];
@@ -214,12 +216,13 @@ export class Worker<P extends object = AnyPayloads, Q extends Name<P> = Name<P>>
       return this.#slots?.free(job);
     }
     gate.enter();
-    const delivery = new Delivery<P[Q]>(items[index]);
+    const delivery = new Delivery<P[Q]>(items[index], this.#reporter);
+    delivery.leaseState.maxResultBytes = maxResultBytes;
     this.#calls.set(job, { delivery });
     const result = await handle(this.#handler, delivery);
     if (result.op === "ack") {
       board.succeededAt[index] = timeOrigin + now();
-      Atomics.store(board.stages, index, Stage.succeeded);
+      if (!result.output) Atomics.store(board.stages, index, Stage.succeeded);
       this.#slots?.free(job);
     }
     this.#finish(job, result);
@@ -243,14 +246,16 @@ export class Worker<P extends object = AnyPayloads, Q extends Name<P> = Name<P>>
     state.cancel(why);
   }
 
-  #finish(job: number, { op, reason, delayMs, failed, error }: Result): void {
+  #finish(job: number, { op, reason, delayMs, output, failed, error }: Result): void {
     const call = this.#calls.get(job);
     if (!call) return; // The handler was abandoned.
     this.#calls.delete(job);
     clearTimeout(call.abandon);
     gate.leave();
     if (op === "ack") {
-      if (this.#succeeded.push(job) === 1) {
+      if (output) {
+        this.#post({ type: "verdict", job, verdict: { op, output } }); // The next handler may block the event loop.
+      } else if (this.#succeeded.push(job) === 1) {
         setImmediate(() => this.#post({ type: "succeeded", jobs: this.#succeeded.splice(0) }));
       }
       return;

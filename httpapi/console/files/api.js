@@ -220,6 +220,12 @@ export const deleteQueue = (name, uid, mode) => remove(queuePath(name), { uid, m
 export const messages = (queue, query, signal) => look(`${queuePath(queue)}/messages`, { query, signal });
 /** Lists all messages of a tenant's group with their handles. The listing is never stale, because it is acted on. */
 export const allOfGroup = (queue, { tenant, group }, signal) => allPages(page => read(`${queuePath(queue)}/messages`, { query: { tenant, group, handle: 'true', ...page }, signal }));
+export const results = (queue, query, signal) => look(`${queuePath(queue)}/results`, { query, signal });
+/** Reads the statuses of messages with their results or progress. The item of a queue that keeps no results is an error. */
+export async function statuses(ids, signal) {
+  const body = JSON.stringify({ items: ids.map(id => ({ id })) });
+  return (await (await call('POST', inSpool('/wait'), { query: { waitSeconds: '0' }, body, signal })).json()).items;
+}
 export const tenants = (queue, query, signal) => look(`${queuePath(queue)}/tenants`, { query, signal });
 
 export const topicPath = (name, spoolName = spool.get()) => `${spoolPath(spoolName)}/topics/${encodeURIComponent(name)}`;

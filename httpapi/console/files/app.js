@@ -7,6 +7,7 @@ import { verdict } from './advice.js';
 import { spoolsPage } from './spools.js';
 import { queuesPage } from './queues.js';
 import { queuePage } from './queue.js';
+import { resultsPage } from './results.js';
 import { topicsPage } from './topics.js';
 import { topicPage } from './topic.js';
 import { schedulesPage } from './schedules.js';
@@ -28,6 +29,7 @@ const pages = [ // with the scope that each needs, and whether it is about one s
   [/^\/spools$/, spoolsPage, 'admin'],
   [/^\/queues$/, queuesPage, 'read', true],
   [/^\/queues\/([^/]+)$/, queuePage, 'read', true],
+  [/^\/queues\/([^/]+)\/results$/, resultsPage, 'read', true],
   [/^\/topics$/, topicsPage, 'read', true],
   [/^\/topics\/([^/]+)$/, topicPage, 'read', true],
   [/^\/schedules$/, schedulesPage, 'read', true],

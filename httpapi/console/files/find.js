@@ -3,6 +3,7 @@
 import { find, linkTo, looksLikeId, pageOf, pageOfTopic, queueNames, spool, topicNames } from './api.js';
 import { h, plural, poll, problems, rows, say, set, table } from './ui.js';
 import { columns, messageRow, onlyLooks } from './message.js';
+import { statusTable } from './results.js';
 import { copiesNotice, isGone, publishNotice, timeline } from './timeline.js';
 
 const where = ['Queue', 'name'];
@@ -27,7 +28,7 @@ export function findPage({ signal, query, refused, trouble }) {
   const name = what.replace(/\.fifo$/, ':fifo'); // the native name of a FIFO queue of SQS or topic of SNS
   const wrong = problems({ signal, refused, trouble });
   const summary = h('p', { role: 'status' }), queues = h('p', { class: 'row' }), topics = h('p', { class: 'row' });
-  const history = h('div');
+  const history = h('div'), statuses = statusTable();
   const listing = table('Messages', [where, ...columns]);
   listing.element.hidden = true;
   const row = ({ queue }) => {
@@ -52,7 +53,8 @@ export function findPage({ signal, query, refused, trouble }) {
     listing.element.hidden = !stored.length;
     say(queues, ...matching('queues', ofQueues, pageOf, linkTo(`/queues?match=${name}`)));
     say(topics, ...matching('topics', ofTopics, pageOfTopic, linkTo('/topics')));
+    await statuses.refresh(places, signal);
   });
   poll(signal, 5000, refresh);
-  return [h('p', { class: 'back' }, h('a', { href: linkTo('/queues') }, `← Queues in ${spool.get()}`)), h('h1', {}, what), queues, topics, summary, wrong.element, history, onlyLooks(), listing.element].filter(Boolean);
+  return [h('p', { class: 'back' }, h('a', { href: linkTo('/queues') }, `← Queues in ${spool.get()}`)), h('h1', {}, what), queues, topics, summary, wrong.element, statuses.element, history, onlyLooks(), listing.element].filter(Boolean);
 }

@@ -1,4 +1,4 @@
-// A paginated table of a spool's topics or schedules.
+// A paginated table of a spool's topics or schedules, or of a queue's finished messages.
 
 import { linkTo } from './api.js';
 import { h, poll, problems, rows, table } from './ui.js';
@@ -17,7 +17,7 @@ export function pagedListing(context, { path, caption, columns, list, makeRow, e
   listing.element.hidden = true;
   const refresh = wrong.shown(async () => {
     const page = await list({ ...filter, after, limit: pageSize }, signal);
-    rows(listing.body, page.items, ({ uid, name }) => uid ?? name, item => makeRow(item, refresh));
+    rows(listing.body, page.items, ({ uid, name, id }) => uid ?? name ?? id, item => makeRow(item, refresh));
     listing.element.hidden = !page.items.length;
     none.hidden = page.items.length > 0;
     next.hidden = !page.next;

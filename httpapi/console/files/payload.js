@@ -1,6 +1,6 @@
 // What a message holds, to be read, copied and kept.
 
-import { glance, inspect, pageOfTopic, spool } from './api.js';
+import { glance, inspect, pageOfTopic, spool, statuses } from './api.js';
 import { button, bytes as sized, copyButton, count, dialog, facts, h, notice, plural, set } from './ui.js';
 
 const shownAtFirst = 64 << 10; // characters
@@ -18,6 +18,7 @@ export async function showPayload(message, queue, details, actions) {
   try {
     const answer = await inspect(message.handle);
     const bytes = new Uint8Array(await answer.arrayBuffer());
+    const [status] = message.state === 'pending' ? await statuses([message.id]).catch(() => []) : []; // Without a quorum, only the payload can be read.
     const trace = answer.headers.get('traceparent')?.split('-')[1], topic = answer.headers.get('Spooler-Topic');
     const { text, json, views } = decode(bytes);
     const file = URL.createObjectURL(new Blob([bytes]));
@@ -25,7 +26,7 @@ export async function showPayload(message, queue, details, actions) {
     const tools = h('div', { class: 'row' },
       copyButton('Copy', () => text ?? Array.from(bytes, hex).join(' ')),
       h('a', { class: 'button', href: file, download: `${queue}-${message.id}${json ? '.json' : ''}` }, 'Download'));
-    body.replaceChildren(...viewer(views), tools, h('dl', {}, facts([...details,
+    body.replaceChildren(...viewer(views), tools, h('dl', {}, facts([...details, ['Progress', status && progressOf(status)],
       ['Stable ID', answer.headers.get('Spooler-Stable-Id')], ['SQS MessageId', answer.headers.get('Spooler-Sqs-Message-Id')],
       ['Topic', topic && h('a', { href: pageOfTopic(topic) }, topic)], ['Publish ID', answer.headers.get('Spooler-Publish-Id')], ['Tenant', answer.headers.get('Spooler-Tenant')],
       ['Group', answer.headers.get('Spooler-Group')], ['Attributes', attributesOf(answer.headers)], ['Trace ID', trace], ['Size', plural(bytes.length, 'byte')],
@@ -43,6 +44,20 @@ function decode(bytes) {
 
 /** The elements that show a payload. */
 export const payloadViewer = bytes => viewer(decode(bytes).views);
+
+/** The bytes of a status's result or progress, or undefined if it has none. */
+export function outputOf(text, base64) {
+  if (text !== undefined) return new TextEncoder().encode(text);
+  return base64 && Uint8Array.from(atob(base64), character => character.charCodeAt(0));
+}
+
+const progressShown = 500; // characters
+
+/** The beginning of a status's progress, made safe to display. */
+export function progressOf({ progress = '', progressBase64 = '' }) {
+  if (progressBase64) return `${sized(atob(progressBase64).length)} of binary data`;
+  return reveal(progress.slice(0, progressShown)) + (progress.length > progressShown ? '…' : '');
+}
 
 function attributesOf(headers) {
   if (headers.has('Spooler-Attributes-Omitted')) return 'Larger than 2 KiB, so they cannot be shown here. A batch receive returns them.';

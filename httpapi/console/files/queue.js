@@ -7,6 +7,7 @@ import { jobButtons, jobList } from './jobs.js';
 import { actOn, columns, messageRow, onlyLooks, permits, titleOf, verbs } from './message.js';
 import { reveal } from './payload.js';
 import { describeReason, reasonSummary } from './reasons.js';
+import { pageOfResults } from './results.js';
 import { askToChange, askToDelete, askToPauseOrResume } from './settings.js';
 import { tenantCounts, tenantPanel } from './tenants.js';
 import { topicLinks } from './topics.js';
@@ -34,6 +35,7 @@ export function queuePage({ signal, query, refused, trouble }, name) {
   const recall = recalling(period, signal, past => past.queues.items.forEach(({ stats }) => charts.recall(past, stats)));
   const tabCounts = ['', ...states].map(() => h('b'));
   const tabs = ['', ...states].map((one, i) => h('a', { href: address({ state: one }), 'aria-current': one === state && 'true' }, `${stateNames[one] ?? 'All'} `, tabCounts[i]));
+  const finishedCount = h('b'), finished = h('a', { class: 'finished', href: pageOfResults(name, { tenant }), hidden: true }, 'Finished ', finishedCount);
   const reasons = reasonSummary(name, filter, address, signal);
   const tenants = tenantPanel(name, tenant, tenant => address({ tenant }), signal);
   const groups = groupPanel(name, { tenant, group }, group => address({ group, ...anyReason }), () => refresh());
@@ -92,7 +94,7 @@ export function queuePage({ signal, query, refused, trouble }, name) {
 
   const sqs = h('details', { class: 'sqs', hidden: true }, h('summary', {}, 'SQS attributes and tags'), h('dl'));
   const about = h('div', { class: 'foldable' }, h('div', { class: 'about' }, settings, periodChoice(period, period => address({ after, period }))), sqs, charts.element);
-  const pages = h('p', { class: 'row' }, after && h('a', { class: 'button', href: address({}) }, 'First page'), next);
+  const pages = h('p', { class: 'row' }, after && h('a', { class: 'button', href: address({}) }, 'First page'), next, bulk.purgeResults);
   const asked = { ...filter, group, after, limit: pageSize, handle: 'true' };
 
   let matches; // A search reads many payloads, so it is repeated only after the user has changed something.
@@ -110,7 +112,8 @@ export function queuePage({ signal, query, refused, trouble }, name) {
     queue = explained;
     const now = queue.stats, { deadLetterQueue } = queue.settings;
     const target = deadLetterQueue && (await stats({ queue: deadLetterQueue }, signal)).queues.items[0];
-    counts = tenant ? await tenantCounts(name, tenant, now, signal) : now;
+    const keepsResults = queue.settings.resultRetentionSeconds > 0;
+    counts = { ...tenant ? await tenantCounts(name, tenant, now, signal) : now, keepsResults };
     // A filter that lists nothing does not tell what the queue holds.
     const sample = page.items.length || !now.total ? page : await messages(name, { limit: 1 }, signal);
     const holdsDeadLetters = sample.items.some(({ movedFrom }) => movedFrom && movedFrom.queue !== name); // a redriven message keeps its origin
@@ -131,12 +134,16 @@ export function queuePage({ signal, query, refused, trouble }, name) {
     charts.push(now);
     reasons.refresh(counts);
     ['total', ...states].forEach((one, i) => set(tabCounts[i], group || counts[one] === undefined ? '' : count(counts[one])));
+    finished.hidden = !keepsResults;
+    set(finishedCount, tenant || group ? '' : count(now.results ?? 0));
     const here = new Set(page.items.map(message => message.id));
     for (const id of chosen.keys()) if (!here.has(id)) chosen.delete(id);
     const stuck = new Set(queue.causes?.filter(({ severity }) => severity !== 'normal').map(({ message }) => message?.id));
     rows(listing.body, page.items.map(message => ({ ...message, isStuck: stuck.has(message.id) })), message => message.id, row);
     listing.element.hidden = !page.items.length;
     tools.hidden = !page.items.length && !page.next || !may('receive');
+    const hasOnlyResults = now.results > 0 && counts.total === 0;
+    bulk.purgeResults.hidden = !hasOnlyResults || !may('receive') || Boolean(state || byReason || group || text);
     none.hidden = page.items.length > 0 || text !== '';
     if (text) set(searched, describeSearch(page, after));
     choose();
@@ -153,7 +160,7 @@ export function queuePage({ signal, query, refused, trouble }, name) {
     heading(name, mayInSpools('admin') && resume, chartsToggle('Charts and settings'), actions), topicLinks(name, signal), wrong.element, causes.element, warnings, overview,
     !wide && about,
     tenants.element, groups.element, withoutTenant,
-    h('div', { class: 'filters' }, h('nav', { class: 'tabs states', 'aria-label': 'Messages by state' }, tabs), mayReadPayloads() && searchForm),
+    h('div', { class: 'filters' }, h('nav', { class: 'tabs states', 'aria-label': 'Messages by state' }, tabs, finished), mayReadPayloads() && searchForm),
     text && searched,
     jobs.element, !group && !text && reasons.element, byReason && h('p', { class: 'soft selected' }, `Only the messages ${describeReason(filter)} are listed.`),
     tools, onlyLooks(), listing.element, none,
@@ -167,6 +174,7 @@ const describe = s => [
   s.unlimitedRetries ? 'Unlimited retries' : plural(s.maxRetries, 'retry', 'retries'),
   s.retryBackoff ? `Backoff ${span(s.retryBackoff.initialSeconds)} to ${span(s.retryBackoff.maxSeconds)}` : 'No backoff',
   s.effectiveRetentionSeconds ? `Retention ${span(s.effectiveRetentionSeconds)}${s.deadLetterExpired ? ', then dead-lettered' : ''}` : 'Messages never expire',
+  s.resultRetentionSeconds && `Results kept for ${span(s.resultRetentionSeconds)}`,
   s.dedupWindowSeconds ? `Deduplication window ${span(s.dedupWindowSeconds)}` : 'No deduplication',
   s.tenantConcurrency && `At most ${count(s.tenantConcurrency)} in flight for each tenant`,
   s.recvRateLimit && `Rate limit ${deliveries.write(s.recvRateLimit)}`,

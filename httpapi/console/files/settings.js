@@ -14,6 +14,7 @@ const settings = [
   ['deadLetterQueue', 'Dead-letter queue', optionalName, 'An existing queue that failed messages move to, including those that have already failed.'],
   ['deadLetterExpired', 'Dead-letter expired messages.', flag, 'If there is a dead-letter queue, move them there instead of deleting them.'],
   ['retentionSeconds', 'Retention', durationOrNone, 'How long a message is kept after it first becomes visible, such as 4d. A number alone means seconds. With none, it stays until someone settles it.'],
+  ['resultRetentionSeconds', 'Retention of results', durationOrNone, 'How long the status and the result of a finished message are kept, such as 1d. With none, nothing is kept, and no sender can wait for a result.'],
   ['recvRateLimit', 'Receive rate limit', deliveries, 'For example, 14/s, 600/m or 100/s burst 500.'],
   ['tenantConcurrency', 'Tenant concurrency', bound(whole), 'How many messages of each tenant can be in flight. Messages without a tenant count as one tenant.'],
   ['coalesce', 'Coalescing', coalescing, 'A new message replaces the waiting one of its group. With throttle it keeps the earlier time, and with debounce its own delay. It needs a dead-letter queue, and cannot be changed later.'],
@@ -90,12 +91,12 @@ async function rolesOf(name, signal) {
 }
 
 /** Deletes the queue that is shown, and none that was made since by its name. */
-export function askToDelete({ name, uid, stats }) {
+export function askToDelete({ name, uid, stats, settings: { resultRetentionSeconds } }) {
   const drain = h('input', { type: 'checkbox', name: 'drain' });
   return confirmDeletion(queuePath(name), {
     title: `Delete queue ${name} in spool ${spool.get()} and its ${plural(stats.total, 'message')}?`,
     text: signal => rolesOf(name, signal),
-    field: h('label', { class: 'check' }, drain, 'Drain first: reject sends, and delete the queue once it is empty'),
+    field: !resultRetentionSeconds && h('label', { class: 'check' }, drain, 'Drain first: reject sends, and delete the queue once it is empty'),
     act: async () => {
       await deleteQueue(name, uid, drain.checked ? 'drain' : 'force');
       location.hash = linkTo('/queues');

@@ -9,6 +9,7 @@ from ._client import Client
 from ._errors import BatchError, Cancelled, Error, NotNow, OutcomeUnknown, Permanent, Refused, Unavailable
 from ._messages import Cancellation, Delivery, Inspected, Message, Sent, Settlement
 from ._middleware import Middleware, Sending
+from ._status import DedupKey, Status, Unsuccessful, WaitTimeout
 from ._worker import Worker, run_workers
 
 __version__ = "0.12.0"
@@ -19,6 +20,7 @@ __all__ = [
     "Cancellation",
     "Cancelled",
     "Client",
+    "DedupKey",
     "Delivery",
     "Error",
     "Inspected",
@@ -31,7 +33,10 @@ __all__ = [
     "Sending",
     "Sent",
     "Settlement",
+    "Status",
     "Unavailable",
+    "Unsuccessful",
+    "WaitTimeout",
     "Worker",
     "run_workers",
 ]

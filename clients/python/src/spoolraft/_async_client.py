@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable, Coroutine, Sequence
 from typing import Any, Concatenate, Literal
 
-from ._async_steps import ThreadForEachStep, Threads
+from ._async_steps import ThreadForEachStep, Threads, run_on_loop
 from ._client import Client, _end
 from ._errors import Error
 from ._instrumented import is_instrumented
@@ -17,6 +17,7 @@ from ._poll import Poll, can_wait_on_loop
 from ._process import per_process
 from ._requests import Destination
 from ._shared_call import SharedCall
+from ._status import Status
 from ._steps import Steps
 from ._writes import AckAndSend, Send, Settle, Write
 
@@ -49,6 +50,18 @@ def _awaited[**P, T](
     return call
 
 
+def _waiting[**P, T](
+    method: Callable[Concatenate[Client, P], T],
+) -> Callable[Concatenate[AsyncClient, P], Coroutine[Any, Any, T]]:
+    steps_of: Callable[..., Steps[T]] = inspect.unwrap(method)
+
+    @functools.wraps(method)
+    async def call(self: AsyncClient, /, *args: P.args, **kwargs: P.kwargs) -> T:
+        return await run_on_loop(steps_of(self.sync, *args, **kwargs))
+
+    return call
+
+
 def _declared_as[**P, T](
     method: Callable[Concatenate[Client, P], T], coroutine: Callable[..., Coroutine[Any, Any, T]]
 ) -> Callable[Concatenate[AsyncClient, P], Coroutine[Any, Any, T]]:
@@ -60,10 +73,11 @@ def _settling[**P](
 ) -> Callable[Concatenate[AsyncClient, P], Coroutine[Any, Any, None]]:
     async def settle(self: AsyncClient, delivery: Delivery, *, timeout: float | None = None, **options: Any) -> None:
         settlement = Settlement(delivery, op, **options)
-        if is_instrumented(self.sync._transport.pool):
+        write = Settle(self.sync._requests, settlement)
+        if not write.may_share or is_instrumented(self.sync._transport.pool):
             return await self._in_threads("lease", functools.partial(self.sync._settle, settlement), timeout)
         with delivery._state.ending():
-            await self._share(Settle(self.sync._requests, settlement), timeout)
+            await self._share(write, timeout)
 
     return _declared_as(method, settle)
 
@@ -89,6 +103,9 @@ class AsyncClient:
     list_messages = _awaited(Client.list_messages)
     find = _awaited(Client.find)
     inspect = _awaited(Client.inspect)
+    status = _awaited(Client.status)
+    list_results = _awaited(Client.list_results)
+    report = _awaited(Client.report)
     cancel = _awaited(Client.cancel)
     run_now = _awaited(Client.run_now)
     cancel_group = _awaited(Client.cancel_group)
@@ -110,6 +127,9 @@ class AsyncClient:
     settle_batch = _awaited(Client.settle_batch, "lease")
     renew = _awaited(Client.renew, "lease")
 
+    wait = _waiting(Client.wait)
+    wait_all = _waiting(Client.wait_all)
+
     ack = _settling(Client.ack, "ack")
     nack = _settling(Client.nack, "nack")
     release = _settling(Client.release, "release")
@@ -119,6 +139,13 @@ class AsyncClient:
 
     async def _send(self, queue: str, payload: Payload, *, timeout: float | None = None, **fields: Any) -> Sent:
         return await self._store(self.sync._requests.to_queue(queue), Message(payload, **fields), timeout)
+
+    async def _send_and_wait(
+        self, queue: str, payload: Payload, *, timeout: float | None = None, **fields: Any
+    ) -> Status:
+        end = _end(timeout)
+        sent = await self._send(queue, payload, timeout=timeout, **fields)
+        return await run_on_loop(self.sync._wait(sent, end))
 
     async def _publish(self, topic: str, payload: Payload, *, timeout: float | None = None, **fields: Any) -> Sent:
         return await self._store(self.sync._requests.to_topic(topic), Message(payload, **fields), timeout)
@@ -134,6 +161,7 @@ class AsyncClient:
         return await self._pass_on(delivery, self.sync._requests.to_topic(topic), message, timeout)
 
     send = _declared_as(Client.send, _send)
+    send_and_wait = _declared_as(Client.send_and_wait, _send_and_wait)
     publish = _declared_as(Client.publish, _publish)
     ack_and_send = _declared_as(Client.ack_and_send, _ack_and_send)
     ack_and_publish = _declared_as(Client.ack_and_publish, _ack_and_publish)

@@ -32,6 +32,13 @@ def _advance[T](steps: Steps[T]) -> Wait | _Returned[T]:
         return _Returned(end.value)
 
 
+async def run_on_loop[T](steps: Steps[T]) -> T:
+    """Makes a call that only waits, and so needs no thread."""
+    while not isinstance(state := _advance(steps), _Returned):
+        await state.wait()
+    return state.result
+
+
 class ThreadForEachStep(Executor):
     """Has no limit, and does not delay the exit of the process."""
 

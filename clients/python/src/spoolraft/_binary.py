@@ -11,7 +11,7 @@ from ._messages import Delivery, Json, Message, dedup_forms, whole_seconds
 from ._state import LeaseState
 
 MEDIA_TYPE = "application/vnd.spoolraft.batch"
-CONTENT_TYPE = f"{MEDIA_TYPE};copies=1"
+CONTENT_TYPE = f"{MEDIA_TYPE};copies=1;results=1"
 ACCEPT = f"{MEDIA_TYPE};traceparent=1;metadata=1;routing=1;stable=1;priority=1"
 VERSION = 1
 
@@ -21,7 +21,7 @@ OUTCOMES, DELIVERIES, SENDS, DELIVERIES_WITH_PRIORITIES, ACK_AND_SENDS = 3, 7, 8
 # These flags announce the optional parts of a send, of an outcome and of a delivery.
 DELIVER_AT, PRIORITY = 1, 2
 DELAY, KEY, KEY_HASH, TRACE, ATTRIBUTES, GROUP, TENANT = 1, 2, 4, 8, 16, 32, 64
-HAS_ID, HAS_ERROR, HAS_COPIES = 1, 8, 16
+HAS_ID, HAS_ERROR, HAS_COPIES, HAS_RESULT_TOKEN = 1, 8, 16, 32
 HAS_TRACE, HAS_ATTRIBUTES, HAS_GROUP, HAS_REASON, HAS_ORIGIN, HAS_TENANT, HAS_TOPIC = 1, 2, 4, 8, 16, 32, 64
 HAS_STABLE_ID = 128
 
@@ -174,6 +174,7 @@ class Outcome(NamedTuple):
     status: int
     id: str
     copies: int | None
+    result_token: str | None
     error: Json | None  # as in a JSON batch
 
 
@@ -185,7 +186,9 @@ def decode_outcomes(body: bytes) -> Iterator[Outcome]:
         flags = reader.number()
         id = reader.id() if flags & HAS_ID else ""
         error = _read_error(reader, end) if flags & HAS_ERROR else None
-        yield Outcome(status, id, reader.number() if flags & HAS_COPIES else None, error)
+        copies = reader.number() if flags & HAS_COPIES else None
+        result_token = reader.text() if flags & HAS_RESULT_TOKEN else None
+        yield Outcome(status, id, copies, result_token, error)
 
 
 def _read_error(reader: _Reader, end: int) -> Json:

@@ -1,6 +1,7 @@
 """The client."""
 
 import contextlib
+import functools
 import math
 import os
 import secrets
@@ -8,7 +9,7 @@ import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime
-from typing import Any, Literal
+from typing import Any, Literal, cast
 
 import urllib3
 
@@ -30,10 +31,14 @@ from ._messages import (
 )
 from ._middleware import Middleware, Sending, check_middleware, send_one_through, send_through
 from ._poll import Poll
-from ._requests import MAX_PAGE, Destination, Page, Requests, fits_headers, flag, size_of
+from ._process import per_process
+from ._requests import MAX_PAGE, Destination, Page, Requests, as_item, fits_headers, flag, size_of
+from ._results import REPORT_FOR, report
 from ._shared_call import make_or_share
+from ._status import Ref, Status, WaitTimeout, encode_ref, id_of
 from ._steps import TICK, Pause, Steps, blocking, caller_gone, run
-from ._transport import History, Pace, Request, Transport
+from ._transport import Failure, History, Pace, Request, Transport
+from ._waiter import Waiter, Waiting
 from ._writes import AckAndSend, Send, Settle, Write
 
 ABANDON_FOR = 1.0  # limits the cleanup after an interrupted receive
@@ -92,6 +97,7 @@ class Client:
             pool=pool,
         )
         self._requests = Requests(spool or os.environ.get("SPOOLER_SPOOL") or "default")
+        self._waiter = per_process(functools.partial(Waiter, self._transport, self._requests))
 
     def __enter__(self) -> Client:
         return self
@@ -101,6 +107,7 @@ class Client:
 
     def close(self) -> None:
         """Closes idle connections and ends idle threads."""
+        self._waiter().close()
         self._transport.close()
 
     def _call[T](self, request: Request[T], end: float) -> Steps[T]:
@@ -164,7 +171,10 @@ class Client:
 
     @blocking
     def purge_queue(self, queue: str, *, tenant: str = _EVERY_TENANT, timeout: float | None = None) -> Steps[int]:
-        """Discards all messages or one tenant's, even leased ones, and returns their number. Keys stay."""
+        """Discards all messages or one tenant's, even leased ones, and returns their number.
+
+        It also removes their kept results, which it does not count. Keys stay.
+        """
         job = yield from self._run_job("purge", queue, {"action": "discard"}, tenant, timeout)
         return int(job["done"])
 
@@ -254,12 +264,16 @@ class Client:
         return self._call(self._requests.inspect(handle), _end(timeout))
 
     @blocking
-    def cancel(self, handle: str, *, timeout: float | None = None) -> Steps[None]:
+    def cancel(self, handle: str | Sent, *, timeout: float | None = None) -> Steps[Status | None]:
         """Discards a stored message, even a leased one, whose worker notices that within five seconds.
 
-        If a response is lost, the retry gets `stale_token` and raises OutcomeUnknown. `find` tells what happened.
+        Given an id, a result token or a Sent, it returns the Status, without a result or progress. A message that has
+        ended stays as it is, so check `state`. Given a handle, it returns None. If a response is then lost, the retry
+        gets `stale_token` and raises OutcomeUnknown, and `find` tells what happened.
         """
-        return self._call(self._requests.discard_by_handle(handle), _end(timeout))
+        if id := id_of(handle):
+            return self._call(self._requests.cancel(id), _end(timeout))
+        return self._call(self._requests.discard_by_handle(cast(str, handle)), _end(timeout))
 
     @blocking
     def run_now(self, handle: str, *, timeout: float | None = None) -> Steps[None]:
@@ -460,6 +474,83 @@ class Client:
         return self._send(self._requests.to_queue(queue), message, timeout)
 
     @blocking
+    def send_and_wait(
+        self,
+        queue: str,
+        payload: Payload,
+        *,
+        dedup_key: str | None = None,
+        delay: float = 0,
+        deliver_at: datetime | None = None,
+        priority: int = 0,
+        attributes: Mapping[str, str] | None = None,
+        group: str | None = None,
+        traceparent: str | None = None,
+        tenant: str | None = None,
+        timeout: float | None = None,
+    ) -> Steps[Status]:
+        """Calls `send` and then `wait`. A repeat with the same `dedup_key` gets the first call's result."""
+        message = Message(payload, dedup_key, delay, attributes, group, traceparent, tenant, deliver_at, priority)
+        end = _end(timeout)
+        sent = yield from self._send(self._requests.to_queue(queue), message, timeout)
+        return (yield from self._wait(sent, end))
+
+    @blocking
+    def wait(self, ref: Ref, *, timeout: float | None = None) -> Steps[Status]:
+        """Waits until a message has succeeded, and raises Unsuccessful if it ends in any other way.
+
+        `ref` is an id, a stable id, a result token, a Sent or a DedupKey. The queue needs `resultRetentionSeconds`.
+        The wait outlasts outages. After `timeout`, it raises WaitTimeout and leaves the message alone.
+        """
+        return self._wait(ref, _end(timeout))
+
+    def _wait(self, ref: Ref, end: float) -> Steps[Status]:
+        waiting = Waiting(self._waiter(), [ref], "any", end)
+        yield waiting
+        if not (statuses := waiting.statuses()):
+            name = ref.id if isinstance(ref, Sent) else ref
+            raise _timed_out(f"the message {name}, which was left alone", "wait", ref)
+        statuses[0].raise_if_unsuccessful()
+        return statuses[0]
+
+    @blocking
+    def wait_all(self, refs: Iterable[Ref], *, timeout: float | None = None) -> Steps[list[Status]]:
+        """Waits until any number of messages have ended, and returns their statuses in order, whatever the endings."""
+        listed = list(refs)
+        waiting = Waiting(self._waiter(), listed, "all", _end(timeout))
+        yield waiting
+        if len(statuses := waiting.statuses()) < len(listed):
+            raise _timed_out(f"{len(listed)} messages, which were left alone", "wait_all", listed)
+        return statuses
+
+    @blocking
+    def status(self, ref: Ref, *, timeout: float | None = None) -> Steps[Status]:
+        """Returns a message's status, with its progress or its result, without waiting."""
+        [outcome] = yield from self._call(self._requests.wait([encode_ref(ref)], 0, "all"), _end(timeout))
+        if isinstance(outcome, Failure):
+            raise outcome.error
+        return cast(Status, outcome)
+
+    @blocking
+    def list_results(
+        self,
+        queue: str,
+        *,
+        tenant: str | None = None,
+        state: str | None = None,
+        limit: int = 100,
+        timeout: float | None = None,
+    ) -> Steps[list[dict[str, Any]]]:
+        """Lists up to `limit` finished messages, newest first, without their results."""
+        end = _end(timeout)
+        query = {"tenant": tenant, "state": state, "limit": min(limit, MAX_PAGE)}
+        items, after = yield from self._call(self._requests.results(queue, query), end)
+        while after and len(items) < limit:
+            page, after = yield from self._call(self._requests.results(queue, {**query, "after": after}), end)
+            items += page
+        return items[:limit]
+
+    @blocking
     def publish(
         self,
         topic: str,
@@ -611,9 +702,22 @@ class Client:
                 raise
 
     @blocking
-    def ack(self, delivery: Delivery, *, timeout: float | None = None) -> Steps[None]:
-        """Removes a processed message."""
-        return self._settle(Settlement(delivery, "ack"), timeout)
+    def report(self, delivery: Delivery, progress: Payload, *, timeout: float | None = None) -> Steps[None]:
+        """Stores the progress of a leased message, in place of its last report.
+
+        It raises Cancelled if the lease has ended. If the cluster is down or full, it only logs a warning, after
+        `timeout` or three seconds.
+        """
+        return self._report(delivery, progress, timeout)
+
+    def _report(self, delivery: Delivery, progress: Payload, timeout: float | None = None) -> Steps[None]:
+        end = _end(REPORT_FOR if timeout is None else timeout)
+        return report(self._transport, self._requests, delivery, progress, end)
+
+    @blocking
+    def ack(self, delivery: Delivery, *, result: Payload | None = None, timeout: float | None = None) -> Steps[None]:
+        """Removes a processed message, and atomically stores its `result`. That needs a queue that keeps results."""
+        return self._settle(Settlement(delivery, "ack", result=result), timeout)
 
     @blocking
     def nack(
@@ -663,9 +767,13 @@ class Client:
         self, listed: Sequence[Settlement], end: float, first_timeout: float | None = None
     ) -> Steps[None]:
         def request(part: Sequence[Item]) -> Request[Outcomes]:
-            return self._requests.settle_batch([listed[item.index] for item in part])
+            settlements = [listed[item.index] for item in part]
+            if len(part) == 1 and part[0].size:  # in base64, the result might not fit into a request
+                return as_item(self._requests.settle(settlements[0]))
+            return self._requests.settle_batch(settlements)
 
-        items, states = [Item(i) for i in range(len(listed))], [s.delivery._state for s in listed]
+        items = [Item(i, s.size) for i, s in enumerate(listed)]
+        states = [s.delivery._state for s in listed]
         with contextlib.ExitStack() as in_flight:
             for state in states:
                 in_flight.enter_context(state.settling())
@@ -716,6 +824,12 @@ def _end(timeout: float | None) -> float:
     """Returns when a call that starts now must be over, on the monotonic clock."""
     check_seconds("timeout", timeout, infinite=True)
     return time.monotonic() + (timeout or math.inf)
+
+
+def _timed_out(subject: str, method: str, ref: Ref | list[Ref]) -> WaitTimeout:
+    error = WaitTimeout(f"The time ran out while waiting for {subject}. To resume, pass this error's ref to {method}.")
+    error.ref = ref
+    return error
 
 
 def _all_sent(results: Sequence[Sent | Error]) -> list[Sent]:

@@ -22,6 +22,7 @@ from ._lease import Renewer
 from ._log import describe, warn
 from ._messages import Delivery, Settlement, check_seconds
 from ._respite import Respite
+from ._results import ack_of, as_result, instead_of
 from ._runner import Call, Runner, is_async
 from ._settler import Settler
 from ._shutdown import Shutdown
@@ -75,6 +76,7 @@ class Jobs:
         self.respite = Respite()
         self._gate = process_gate()
         self._options = options
+        self._report_progress = client._report
         self._slots = slots
         self._is_async = is_async(options.handler)
         self._shutdown = shutdown
@@ -82,7 +84,7 @@ class Jobs:
         self._around = around
         self._runner = Runner(loop)
         self._renewer = Renewer(client._transport, client._requests, options.lease, self._report_renewal)
-        self._settler = Settler(client, shutdown.drain_deadline, functools.partial(refill, self))
+        self._settler = Settler(client, shutdown.drain_deadline, functools.partial(refill, self), self._report)
         self._log = Pool("log", limit=1)
         self._woken: queue.SimpleQueue[tuple[Delivery, Steps | None]] = queue.SimpleQueue()
         self._steps: dict[Delivery, Steps] = {}
@@ -210,7 +212,8 @@ class Jobs:
         state.check()  # the call may have waited for its thread or its event loop
         if state.lost:
             raise Cancelled
-        return self._options.handler(delivery)
+        state.report = self._report_progress
+        return as_result(delivery, self._options.handler(delivery))
 
     def run(self, receive: Callable[[], None]) -> None:
         """Runs `receive` in a thread. Returns when that has cleared `receiving` and every message is settled."""
@@ -275,7 +278,7 @@ class Jobs:
             self._newest.discard(delivery)
         else:
             self._newest = set()
-        yield from self._conclude(delivery, error, reason)
+        yield from self._conclude(delivery, handling.result, error, reason)
         self._let_go(delivery)
         has_failed = error is not None and not isinstance(error, NotNow)
         if has_failed:  # afterwards, so that a log that blocks cannot hold the message
@@ -329,11 +332,11 @@ class Jobs:
         full_lease = self._options.lease or delivery._state.full_length
         return full_lease if full_lease < math.inf else LONG_JOB
 
-    def _conclude(self, delivery: Delivery, error: BaseException | None, reason: str) -> Steps:
+    def _conclude(self, delivery: Delivery, result: object, error: BaseException | None, reason: str) -> Steps:
         if delivery._state.settled:
             return
         if error is None:  # worth trying even if the lease seems lost: only the cluster knows
-            yield from self._settle(Settlement(delivery, "ack"))
+            yield from self._settle(ack_of(delivery, result))
         elif delivery._state.lost:
             yield from self._warn(delivery, "the lease was lost, so it may be delivered again")
         elif isinstance(error, Permanent):
@@ -355,6 +358,10 @@ class Jobs:
             yield from self._settler.settle(settlement, self._waker(delivery))
         except Error as e:
             failure = e
+        if failure and (substitute := instead_of(settlement, failure)):
+            yield from self._settle(substitute)
+            yield from self._warn(delivery, f"its result was refused: {failure}")
+            return
         self._let_go(delivery)
         if failure:
             yield from self._warn(delivery, f"the {settlement.op} failed, so it may be delivered again: {failure}")

@@ -1,6 +1,7 @@
 """The values that a client sends and returns, and their JSON forms."""
 
 import base64
+import copy
 import hashlib
 import json
 import math
@@ -10,9 +11,12 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import Any, Literal, cast
 
+from ._async_steps import Threads
 from ._errors import Cancelled, Permanent
+from ._process import per_process
 from ._sent import Sent as Sent  # Its pickles name this module.
 from ._state import CancelReason, LeaseState
+from ._steps import Steps, run
 from ._walkable import Walkable
 
 Json = dict[str, Any]
@@ -25,6 +29,8 @@ MAX_KEY_LENGTH = 256  # of a deduplication key that is sent as text
 NOT_IN_KEYS = re.compile(r"[\x00-\x1f\x7f\ud800-\udfff]")
 
 _PAYLOAD_ENCODER = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"))
+
+_report_threads = per_process(lambda: Threads("report"))
 
 
 @dataclass(frozen=True)
@@ -107,6 +113,7 @@ class Delivery(Walkable):
     first_created_at: datetime | None = None
     raw_stable_id: str | None = field(default=None, repr=False)  # for tests that build their own deliveries
     priority: int = 0
+    reports: list[Payload] | None = field(default=None, repr=False, kw_only=True)  # collects progress, for tests
 
     @property
     def stable_id(self) -> str:
@@ -148,6 +155,22 @@ class Delivery(Walkable):
         if self._state.await_cancellation(seconds):
             raise Cancelled
 
+    def report(self, progress: Payload) -> None:
+        """Stores a handler's progress, as `Client.report` does. It raises Cancelled if the handler should stop."""
+        run(self._report(progress))
+
+    async def report_async(self, progress: Payload) -> None:
+        """Is like `report`, but does not block the event loop."""
+        await _report_threads().run(self._report(progress), math.inf)
+
+    def _report(self, progress: Payload) -> Steps[None]:
+        if self._state.report:
+            yield from self._state.report(self, progress)
+        elif self.reports is None:
+            raise RuntimeError("No worker has this delivery, so call Client.report. In a test, pass reports=[].")
+        if self.reports is not None:
+            self.reports.append(copy.deepcopy(progress))
+
 
 @dataclass(frozen=True, eq=False)
 class Inspected(Delivery):
@@ -160,12 +183,13 @@ class Inspected(Delivery):
 
 @dataclass(frozen=True)
 class Settlement:
-    """One item of `Client.settle_batch`. It takes a `delay` and a `reason` if the method named `op` does."""
+    """One item of `Client.settle_batch`. It takes the `delay`, `reason` or `result` of the method named `op`."""
 
     delivery: Delivery
     op: SettleOp = "ack"
     delay: float | None = None
     reason: str | None = None
+    result: Payload | None = field(default=None, repr=False)
 
     def __post_init__(self) -> None:
         if self.op not in ("ack", "nack", "release", "postpone", "fail", "discard"):
@@ -177,17 +201,36 @@ class Settlement:
             raise TypeError(f"reason must be a str, not {type(self.reason).__name__}")
         if self.reason and self.op not in ("nack", "postpone", "fail"):
             raise ValueError(f"reason applies only to nack, postpone and fail, not to {self.op}")
+        if self.result is not None:
+            if self.op != "ack":
+                raise ValueError(f"result applies only to ack, not to {self.op}")
+            object.__setattr__(self, "result", encode_body(self.result, "result"))
+
+    @property
+    def body(self) -> bytes | None:
+        """The result as it is stored."""
+        return cast("bytes | None", self.result)
+
+    @property
+    def size(self) -> int:
+        """The length of `body`."""
+        return len(self.body or b"")
 
 
-def serialize(payload: Payload) -> bytes | str:
+def encode_body(value: object, name: str) -> bytes:
+    body = serialize(value, name)
+    return body.encode() if isinstance(body, str) else body
+
+
+def serialize(payload: object, name: str = "payload") -> bytes | str:
     if isinstance(payload, (bytes, str)):
         return payload
     if not isinstance(payload, (dict, list)):
-        raise TypeError(f"the payload must be bytes, str, dict or list, not {type(payload).__name__}; convert it first")
+        raise TypeError(f"the {name} must be bytes, str, dict or list, not {type(payload).__name__}; convert it first")
     try:
         return _PAYLOAD_ENCODER.encode(payload)
     except (TypeError, ValueError) as e:
-        raise TypeError(f"JSON cannot hold the payload, so nothing was sent: {e}") from e
+        raise TypeError(f"JSON cannot hold the {name}, so nothing was sent: {e}") from e
 
 
 def check_seconds(name: str, value: float | None, *, zero: bool = False, infinite: bool = False) -> None:
@@ -277,4 +320,6 @@ def encode_settlement(s: Settlement) -> Json:
         item["delaySeconds"] = whole_seconds(s.delay)
     if s.reason:
         item["reason"] = truncate_reason(s.reason)
+    if s.body is not None:
+        item["payloadBase64"] = base64.b64encode(s.body).decode()
     return item

@@ -1,4 +1,4 @@
-"""The long polls of AsyncClient, which wait on the event loop and can be cancelled.
+"""Long polls that can be cancelled, and can wait on the event loop.
 
 urllib3 has no interface for either, so this module, and no other, takes connections out of its pools.
 """
@@ -38,7 +38,7 @@ def can_wait_on_loop(manager: urllib3.PoolManager) -> bool:
 
 
 class Poll:
-    """The attempts of one receive. Any thread may cancel it.
+    """The attempts of one receive or wait. Any thread may cancel it.
 
     A cancellation closes only the sending half of the connection. The node then ends the poll, and still responds with
     whatever it has leased at that very moment.

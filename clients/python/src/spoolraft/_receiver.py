@@ -16,13 +16,13 @@ from ._link import BatchLimit
 from ._log import describe, warn
 from ._messages import Delivery, Settlement
 from ._requests import carrying
-from ._settler import GATEWAY_ERRORS, SETTLE_GRACE, is_temporary, may_be_from_gateway
+from ._settler import GATEWAY_ERRORS, SETTLE_GRACE, may_be_from_gateway
 from ._sharer import MAX_ITEMS
 from ._shutdown import Shutdown
 from ._slots import Slots
 from ._steps import run
 from ._threads import start_thread
-from ._transport import History, Pace, Request
+from ._transport import History, Pace, Request, is_temporary
 from ._untraced import untraced
 
 POLL_WAIT = 2.0  # short, because a shutdown lets receives finish: a cancelled one may still lease a message

@@ -30,6 +30,7 @@ from ._messages import (
     without_none,
 )
 from ._state import LeaseState
+from ._status import Status, decode_status
 from ._transport import Failure, Request, Response
 
 Page = tuple[list[Json], str | None]  # the items, and the cursor of the next page if there is one
@@ -38,6 +39,7 @@ MAX_ATTRIBUTES_HEADER = 2048
 MAX_PAGE = 1000
 JSON_HEADERS = {"Content-Type": "application/json"}
 BINARY_HEADERS = {"Content-Type": CONTENT_TYPE}
+BYTES_HEADERS = {"Content-Type": "application/octet-stream"}
 GUARD = "guard-last-attempt"
 
 
@@ -164,6 +166,26 @@ class Requests:
         headers = {"Spooler-Dedup-String": key, "Spooler-Dedup-Hash": key_hash}
         return Request("GET", f"{self._spool}/trail", _read_trail, {"id": id, "handle": flag(handles)}, headers)
 
+    def results(self, queue: str, query: dict[str, Any]) -> Request[Page]:
+        return Request("GET", f"{self._queue(queue)}/results", _read_page, query)
+
+    def wait(self, items: Sequence[Json], seconds: int, until: str) -> Request[Outcomes]:
+        """Each outcome is a Status, a Failure, or None if the response had no room for it."""
+        read = partial(_read_statuses, count=len(items))
+        query = {"waitSeconds": seconds, "until": until}
+        body = _encode({"items": items})
+        return Request("POST", f"{self._spool}/wait", read, query, JSON_HEADERS, body, wait=seconds, read_only=True)
+
+    def cancel(self, id: str) -> Request[Status]:
+        return Request("POST", f"{self._spool}/cancel", lambda response: decode_status(response.json()), {"id": id})
+
+    def progress(self, d: Delivery, body: bytes) -> Request[None]:
+        return self._with_output("progress", d, body)
+
+    def _with_output(self, route: str, d: Delivery, body: bytes) -> Request[None]:
+        headers = {**BYTES_HEADERS, "Spooler-Lease": d.lease}
+        return Request("POST", f"{self._spool}/{route}", _read_nothing, headers=headers, body=body)
+
     def discard_by_handle(self, handle: str) -> Request[None]:
         return self._with_handle("discard", handle, _read_nothing)
 
@@ -190,7 +212,7 @@ class Requests:
     def send(self, to: Destination, m: Message) -> Request[Sent]:
         key, key_hash = dedup_forms(m)
         headers = {
-            "Content-Type": "application/octet-stream",
+            **BYTES_HEADERS,
             "Spooler-Dedup-String": key,
             "Spooler-Dedup-Hash": key_hash,
             "Spooler-Delay-Seconds": whole_seconds(m.delay) or None,
@@ -258,6 +280,8 @@ class Requests:
         return replace(receive, query=query, wait=0, poll=None, body=None)
 
     def settle(self, s: Settlement) -> Request[None]:
+        if s.body is not None:
+            return _repeatable(self._with_output("ack-with-result", s.delivery, s.body))
         reason = truncate_reason(s.reason)
         headers = {
             "Spooler-Lease": s.delivery.lease,
@@ -396,16 +420,25 @@ def _read_trail(response: Response) -> Json:
 
 def _read_sent(response: Response, *, keyed: bool) -> Sent:
     copies = response.headers.get("Spooler-Copies")
-    return Sent(
-        response.headers["Spooler-Message-Id"], keyed and response.status == 200, int(copies) if copies else None
-    )
+    id = response.headers["Spooler-Message-Id"]
+    result_token = response.headers.get("Spoolraft-Result-Token")
+    return Sent(id, keyed and response.status == 200, int(copies) if copies else None, result_token)
 
 
 def _read_all_sent(response: Response, *, keyed: Sequence[bool], repeatable: bool) -> Outcomes:
     return [
-        failed_item(status, error, repeatable=repeatable) if error else Sent(id, has_key and status == 200, copies)
-        for (status, id, copies, error), has_key in zip(decode_outcomes(response.body), keyed, strict=True)
+        failed_item(status, error, repeatable=repeatable)
+        if error
+        else Sent(id, has_key and status == 200, copies, token)
+        for (status, id, copies, token, error), has_key in zip(decode_outcomes(response.body), keyed, strict=True)
     ]
+
+
+def _read_statuses(response: Response, *, count: int) -> Outcomes:
+    def read(item: Json) -> Status | None:
+        return None if item.get("omitted") else decode_status(item)
+
+    return [item if isinstance(item, Failure) else read(item) for item in read_outcomes(response, count)]
 
 
 def _read_inspected(response: Response) -> Inspected:
@@ -442,9 +475,11 @@ def _read_deliveries(response: Response, *, brief: bool) -> list[Delivery]:
     follows_expiry = "Spoolraft-Expired" in response.headers
     full_length = math.inf if brief else lease_remaining(response.headers)
     deadline = _lease_deadline(response)
+    max_result = int(response.headers.get("Spoolraft-Max-Result-Bytes", 0))
 
     def new_state(expires: bool) -> LeaseState:
-        return LeaseState(deadline if expires else math.inf, backoff, full_length, brief, alone_for, follows_expiry)
+        end = deadline if expires else math.inf
+        return LeaseState(end, backoff, full_length, brief, alone_for, follows_expiry, max_result)
 
     return decode_deliveries(response.body, new_state)
 

@@ -8,12 +8,13 @@ class Sent:
     """A stored message. `duplicate` means that an earlier request or attempt had stored one with its key.
 
     For a publish, `id` is the publish id and `copies` is the number of queues that it reached. It is None for a
-    repeat.
+    repeat. An API key that cannot read payloads gets a `result_token`, with which it can wait for the message.
     """
 
     id: str
     duplicate: bool
     copies: int | None = field(default=None, repr=False)
+    result_token: str | None = field(default=None, repr=False, compare=False)
 
 
 Sent.__module__ = "spoolraft._messages"  # Stored pickles name this module.

@@ -10,20 +10,16 @@ from ._client import Client
 from ._errors import Error, OutcomeUnknown
 from ._lease import ERROR_PAUSE, as_error, failover_within
 from ._messages import Json, Settlement
+from ._shared_call import MAX_SHARED_REQUEST
 from ._sharer import Member, Sharer
 from ._steps import Pause, run
-from ._transport import Failure, History, Pace, Request, is_retryable
+from ._transport import Failure, History, Pace, Request, is_temporary
 from ._untraced import untraced
 
 MAX_LINGER = 0.002  # limits the wait for the other quick handlers of a receive
 MAX_THREADS = 8  # limits the requests in flight, however slow they are
 GATEWAY_ERRORS = 30  # how often in a row a request is repeated after a rejection that may be a gateway's
 SETTLE_GRACE = 5.0  # how long a settlement is still tried after the drain deadline or the end of its lease
-
-
-def is_temporary(e: Error) -> bool:
-    """Reports whether a worker should wait for the cause of an error to go away. 402 is a suspended spool."""
-    return is_retryable(e) or e.status in (402, 507)
 
 
 def may_be_from_gateway(e: Error) -> bool:
@@ -41,6 +37,7 @@ class _Attempt(Member):
 
     def __init__(self, settlement: Settlement, pace: Pace | None, wake: Callable[[], object]) -> None:
         self.settlement = settlement
+        self.weight = settlement.size
         self.pace = pace
         self.wake = wake
         self.outcome: Json | Failure | None = None
@@ -54,10 +51,15 @@ class Settler:
     """
 
     def __init__(
-        self, client: Client, drain_deadline: Callable[[], float], refill: Callable[[Sequence[Settlement]], bool]
+        self,
+        client: Client,
+        drain_deadline: Callable[[], float],
+        refill: Callable[[Sequence[Settlement]], bool],
+        log: Callable[[str], None],
     ) -> None:
         """`refill` may store acks together with a receive for their slots, and reports whether it has."""
         self._refill = refill
+        self._log = log
         self._waiting: dict[str, list[_Attempt]] = {}  # first attempts under "", and retries under their operation
         self._waiting_since = -math.inf
         self._client = client
@@ -77,6 +79,7 @@ class Settler:
         """Retries while the lease lasts and the drain deadline allows, and for SETTLE_GRACE after that."""
         settlement, pace, history = attempt.settlement, attempt.pace, History()
         state = settlement.delivery._state
+        logged_kinds: set[str] = set()
         assert pace is not None
 
         def deadline() -> float:
@@ -87,8 +90,13 @@ class Settler:
             if error.kind == "stale_token" and isinstance(error, OutcomeUnknown):
                 return  # the attempt whose response was lost has probably succeeded, without a receipt
             awaits_gateway = may_be_from_gateway(error) and pace.attempts <= GATEWAY_ERRORS
-            if not is_temporary(error) and not awaits_gateway:
+            has_result = settlement.result is not None
+            is_result_too_large = has_result and error.status == 413
+            if is_result_too_large or not (is_temporary(error) or awaits_gateway):
                 raise error
+            if has_result and error.kind not in logged_kinds:
+                logged_kinds.add(error.kind)
+                self._log(f"message {settlement.delivery.id} stays leased until its result is stored: {error}")
             resume = pace.next_at(outcome) if outcome.retryable else time.monotonic() + ERROR_PAUSE
             while time.monotonic() < resume <= deadline():
                 yield
@@ -111,7 +119,7 @@ class Settler:
 
     def flush(self) -> None:
         for lane, attempts in self._waiting.items():
-            self._sharer.join(lane, attempts, self._carry, math.inf)
+            self._sharer.join(lane, attempts, self._carry, MAX_SHARED_REQUEST)
         self._waiting.clear()
 
     @untraced()
@@ -120,7 +128,8 @@ class Settler:
         settlements = [attempt.settlement for attempt in attempts]
         pace = max((attempt.pace for attempt in attempts if attempt.pace), key=lambda pace: pace.timeout, default=None)
         are_new_acks = pace is None and all(settlement.op == "ack" for settlement in settlements)
-        if are_new_acks and self._refill(settlements):
+        fits_receive = sum(attempt.weight for attempt in attempts) <= MAX_SHARED_REQUEST
+        if are_new_acks and fits_receive and self._refill(settlements):
             for attempt in attempts:
                 attempt.outcome = {}
             return ()

@@ -4,11 +4,12 @@ import contextlib
 import math
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from typing import Literal
 
 from ._errors import Error
+from ._steps import Steps
 
 # A restored cluster rejects the tokens of its predecessor as invalid.
 LEASE_GONE = ("stale_token", "invalid_token", "spool_not_found")
@@ -24,6 +25,8 @@ class LeaseState:
     brief: bool = False  # its receive asked for a brief lease
     alone_for: float = 0  # for how long this last attempt may hold up other jobs in order to run alone
     follows_expiry: bool = False  # the previous lease of a message in its response may have expired
+    max_result: int = 0  # how many bytes a result or a report may have, or 0 if the queue keeps none
+    report: Callable[..., Steps[None]] | None = None  # the steps of Client.report, while a handler has the message
     settled: bool = False
     age: float = 0  # how long the last response may have waited in a buffer, and so how much earlier the lease may end
     duplicate: Error | None = None  # says that an ack-and-send found its message stored already

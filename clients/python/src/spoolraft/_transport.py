@@ -77,7 +77,7 @@ class Request[T]:
     on_progress: Callable[[Mapping[str, str], float], None] | None = None  # gets the headers of a 200, and `began`
     read_only: bool = False  # it changes nothing, although it is no GET
     stores: bool = False  # it is a send or a publish, whose call is named
-    poll: Poll | None = None  # it is a long poll of AsyncClient
+    poll: Poll | None = None  # it is a long poll that can be cancelled
 
     @property
     def target(self) -> str:
@@ -122,6 +122,11 @@ def is_retryable(e: Error) -> bool:
     if e._foreign or e.kind in ("dedup_in_flight", "queue_busy"):
         return True
     return e.status in (0, 408, 429) or (e.status >= 500 and e.status != 507)
+
+
+def is_temporary(e: Error) -> bool:
+    """Reports whether a worker should wait for the cause of an error to go away. 402 is a suspended spool."""
+    return is_retryable(e) or e.status in (402, 507)
 
 
 def error_of(status: int, body: Mapping[str, Any], retry_after: float, *, change: bool = True) -> Error:
@@ -505,7 +510,7 @@ class Transport:
             )
 
         try:
-            if request.body and len(request.body) > LARGE_BODY:
+            if request.body and len(request.body) > LARGE_BODY and not request.wait:  # a poll is silent on purpose
                 headers["Content-Length"] = str(len(request.body))
                 upload = Upload(request.body, pace.buffered_for(request), lambda left: bool(self._probe(node, left)))
                 response = upload.send(send, min(timeout, CONNECT_TIMEOUT), timeout, pace.cut_off())

@@ -38,6 +38,9 @@ class Worker:
     Any other exception nacks it: the message is retried after a backoff while it has retries left. The exception's text
     is stored as the reason. Delivery is at least once, so the handler must be idempotent. All times are in seconds.
 
+    If the queue keeps results, the ack stores what the handler returns. That must be None or a payload, or else the
+    message fails without a retry.
+
     `timeout` limits one call of the handler, and a call that exceeds it uses a retry. `drain_timeout` is how long
     handlers may continue at shutdown. `lease` replaces the queue's lease timeout, and the brief leases with which a
     fast worker's messages return soon after a crash. `backoff` returns the delay before a retry, given the delivery and

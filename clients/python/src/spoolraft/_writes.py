@@ -82,6 +82,8 @@ class Settle(Write[object]):
     def __init__(self, requests: Requests, settlement: Settlement) -> None:
         self._requests = requests
         self._settlement = settlement
+        self.size = settlement.size
+        self.may_share = self.size <= MAX_SHARED_MESSAGE
 
     def request(self) -> Request[object]:
         return self._requests.settle(self._settlement)

@@ -15,9 +15,10 @@ from unittest import mock
 
 from . import _django
 from ._client import Client
-from ._errors import Error, NotNow, Permanent
+from ._errors import Cancelled, Error, NotNow, Permanent
 from ._log import describe
-from ._messages import Delivery, Json
+from ._messages import Delivery, Json, Payload
+from ._results import ack_of, as_result
 from ._runner import NO_GENERATORS
 from ._test_server import server_url
 from ._transport import Request, Response
@@ -32,10 +33,18 @@ _MAX_POLLS = 12_000  # a count, because the test may have frozen the clock
 
 @dataclass
 class Attempt:
-    """One call of a handler. `error` is None if it succeeded, and a NotNow if it postponed its message."""
+    """One call of a handler. `error` is None if it succeeded, and a NotNow if it postponed its message.
+
+    `result` is what the handler returned, and `reports` has the progress that it reported.
+    """
 
     delivery: Delivery
     error: BaseException | None = None
+    result: object = None
+
+    @property
+    def reports(self) -> list[Payload]:
+        return self.delivery.reports or []
 
 
 class Spool:
@@ -56,7 +65,7 @@ class Spool:
 
     def __enter__(self) -> Spool:
         self.client._transport.call(Request("PUT", self._path, Response.json, body=b"{}"))
-        for name in ("_transport", "_requests"):
+        for name in ("_transport", "_requests", "_waiter"):
             override = _override(name, vars(self.client)[name])
             self._cleanup.enter_context(mock.patch.object(Client, name, override, create=True))
         self._cleanup.enter_context(mock.patch.object(_django, "OUTBOX_ATTEMPT_FOR", 60))
@@ -143,17 +152,18 @@ class Spool:
         deliveries: Counter[str] = Counter()
         while delivery := self._next(queue):
             state = delivery._state
+            state.report = self.client._report
             for _ in range(2 if twice else 1):
-                attempt, was_settled = Attempt(replace(delivery, attributes=dict(delivery.attributes))), state.settled
+                attempt = Attempt(replace(delivery, attributes=dict(delivery.attributes), reports=[]))
+                was_settled = state.settled
                 yield attempt
                 error = attempt.error
-                if error is state.duplicate or (
-                    was_settled and isinstance(error, Error) and error.kind == "stale_token"
-                ):
+                is_stale = isinstance(error, Cancelled) or (isinstance(error, Error) and error.kind == "stale_token")
+                if error is state.duplicate or (was_settled and is_stale):
                     attempt.error = None
                 if attempt.error is not None:
                     break
-            if not state.settled:
+            if not state.settled and not state.lost:
                 self._settle(attempt)
             deliveries[delivery.id] += 1
             if deliveries[delivery.id] == _MAX_DELIVERIES:
@@ -199,9 +209,18 @@ class Spool:
             raise RuntimeError(f"The queue {queue} is paused, so it cannot be drained.")
         return next(iter(deliveries), None)
 
+    def _ack(self, attempt: Attempt) -> None:
+        try:
+            ack = ack_of(attempt.delivery, as_result(attempt.delivery, attempt.result))
+        except Permanent as e:
+            attempt.error = e
+            self._settle(attempt)
+        else:
+            self.client.ack(ack.delivery, result=ack.result)
+
     def _settle(self, attempt: Attempt) -> None:
         if attempt.error is None:
-            self.client.ack(attempt.delivery)
+            self._ack(attempt)
         elif isinstance(attempt.error, Permanent):
             self.client.fail(attempt.delivery, reason=describe(attempt.error))
         elif isinstance(attempt.error, NotNow):
@@ -239,11 +258,13 @@ def _restore_variable(name: str, value: str | None) -> None:
 def _call(handler: Callable[[Delivery], object], attempt: Attempt) -> object:
     try:
         result = handler(attempt.delivery)
-    except (Exception, SystemExit) as e:
+    except (Exception, SystemExit, Cancelled) as e:
         attempt.error = e
         return None
     if inspect.isgenerator(result) or inspect.isasyncgen(result):
         raise TypeError(NO_GENERATORS)
+    if not inspect.isawaitable(result):
+        attempt.result = result
     return result
 
 
@@ -251,7 +272,8 @@ async def _finish(result: object, attempt: Attempt) -> None:
     try:
         while inspect.isawaitable(result):
             result = await result
-    except (Exception, SystemExit) as e:
+        attempt.result = result
+    except (Exception, SystemExit, Cancelled) as e:
         attempt.error = e
 
 

@@ -177,3 +177,27 @@ def test_a_message_for_later_can_be_seen_and_run(own: Spool) -> None:
     assert [(m.state, m.visible_at, m.priority) for m in own.sent("q")] == [("delayed", due, 3)]
     own.run_now("q")
     assert [attempt.delivery.text for attempt in own.drain("q", lambda _: None)] == ["reminder"]
+
+
+def test_a_drain_stores_and_shows_results_and_progress(own: Spool) -> None:
+    def count(job: Delivery) -> object:
+        progress = {"done": 0}
+        for progress["done"] in 1, 2:
+            job.report(progress)
+        return {"length": len(job.text)} if job.text else object()
+
+    async def count_later(job: Delivery) -> object:
+        return count(job)
+
+    own.client.update_queue("q", resultRetentionSeconds=60)
+    for handler in count, count_later:
+        good, bad = (own.client.send("q", text) for text in ("abc", ""))
+        succeeded, failed = own.drain("q", handler, allow_failures=True)
+        assert (succeeded.result, succeeded.reports) == ({"length": 3}, [{"done": 1}, {"done": 2}])
+        assert spoolraft.Client().wait(good).data == {"length": 3}
+        assert isinstance(failed.error, spoolraft.Permanent)
+        assert (own.client.status(bad).state, own.client.status(bad).progress_data) == ("failed", {"done": 2})
+
+    built = Delivery("1-1", b"abc", "", reports=[])
+    count(built)
+    assert built.reports == [{"done": 1}, {"done": 2}]

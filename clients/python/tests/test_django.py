@@ -7,10 +7,11 @@ import sys
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
 
 import psycopg
 import pytest
-from conftest import ROOT, Spool, need, until
+from conftest import ROOT, Spool, need, unpack_release, until
 
 SOURCE = str(ROOT / "clients/python/src")
 ENGINES = ["postgresql", *(["sqlite3", "mysql"] if os.environ.get("TEST_TIER") == "nightly" else [])]
@@ -74,6 +75,76 @@ def test_a_committed_task_survives_a_crash_by_default(spool: Spool, tmp_path: Pa
     assert "no issues" in project.manage("check")
     project.in_transaction("transaction.on_commit(lambda: os._exit(9)); shop.bill.enqueue()", status=9)
     assert project.manage("spoolraft_work", "--batch").count("billed") == 1
+
+
+RELEASE_WITH_RESULT_QUEUE = "b7bcae96"  # 0.11.0
+SETTINGS_WITH_RESULTS = """
+from datetime import timedelta
+OPTIONS = {"KEEP_RESULTS": timedelta(days=1), "RETRIES": 1, "OUTBOX": False}
+TASKS = {"default": {"BACKEND": "spoolraft.django.Backend", "OPTIONS": OPTIONS}}
+"""
+UPGRADE_STEP = """
+import django, json, sys
+django.setup()
+import shop, spoolraft
+from django.tasks import default_task_backend as backend
+
+def run(*args):
+    id = shop.bill.enqueue(*args).id
+    attempt()
+    return id
+
+def attempt():
+    job = backend.client.receive("default")
+    try:
+        backend.handle(job)
+    except spoolraft.Permanent:
+        backend.client.fail(job)
+    except OSError:
+        backend.client.nack(job, delay=0)
+
+def show(id):
+    result = backend.get_result(id)
+    return [result.status, result._return_value, [error.traceback.splitlines()[-1] for error in result.errors]]
+
+backend.create_queues()
+print(json.dumps(eval(sys.argv[1])))
+"""
+FLAKY_TASK = """
+from django.tasks import task
+
+@task(takes_context=True)
+def bill(context, failures):
+    if context.attempt <= failures:
+        raise OSError(context.attempt)
+    return context.attempt
+"""
+
+
+@pytest.mark.skipif(os.environ.get("TEST_TIER") == "ci", reason="needs TEST_TIER=all: starts many processes")
+def test_results_survive_a_rolling_upgrade_from_the_queue_of_results(spool: Spool, tmp_path: Path) -> None:
+    def step(source: str, expression: str) -> Any:
+        env = {**os.environ, **spool.variables, "PYTHONPATH": source, "DJANGO_SETTINGS_MODULE": "settings"}
+        command = [sys.executable, "-B", "-c", UPGRADE_STEP, expression]
+        return json.loads(subprocess.check_output(command, cwd=project, env=env))
+
+    project = tmp_path / "project"
+    project.mkdir()
+    (project / "settings.py").write_text(SETTINGS_WITH_RESULTS)
+    (project / "shop.py").write_text(FLAKY_TASK)
+    unpack_release(RELEASE_WITH_RESULT_QUEUE, tmp_path)
+    old = str(tmp_path / "clients/python/src")
+
+    done, failed, _, begun = step(old, "[run(0), run(2), attempt(), run(1)]")
+    step(SOURCE, "attempt()")
+    done_during_upgrade = step(old, "run(0)")
+    assert spool.stats("tasks-results")["total"] == 4
+    assert step(SOURCE, f"[show(id) for id in {[done, failed, begun, done_during_upgrade]}]") == [
+        ["SUCCESSFUL", 1, []],
+        ["FAILED", None, ["OSError: 1", "OSError: 2"]],
+        ["SUCCESSFUL", 2, ["OSError: 1"]],
+        ["SUCCESSFUL", 1, []],
+    ]
 
 
 CONCURRENT_REQUESTS = """

@@ -319,7 +319,7 @@ class Jobs:
                 break
             yield
         error, reason = handling.outcome("the handler ignored its cancellation and is still running")
-        if error is None or error is state.duplicate or state.work_done:
+        if error is None or error is state.duplicate:
             return None, ""
         if not isinstance(error, Permanent) and time.monotonic() >= timeout_at:
             timeout = TimeoutError(f"the handler timed out after {self._options.timeout:g}s: {reason}")

@@ -31,7 +31,6 @@ class LeaseState:
     age: float = 0  # how long the last response may have waited in a buffer, and so how much earlier the lease may end
     duplicate: Error | None = None  # says that an ack-and-send found its message stored already
     found_no_room: bool = False  # an ack-and-send was refused because the spool or a node is full
-    work_done: bool = False  # only bookkeeping remains, so the worker acks however the handler ends
     abandoned: bool = False  # the worker has stopped waiting for the handler
     lost_at: float = math.inf
     cancel_reason: CancelReason | None = None

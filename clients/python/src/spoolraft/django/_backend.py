@@ -5,13 +5,14 @@ import contextlib
 import importlib
 import inspect
 import logging
+import math
 import os
 import re
 import socket
 import uuid
 from collections.abc import Iterator, Mapping, Sequence
-from datetime import UTC, datetime, timedelta
-from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn
+from datetime import timedelta
+from typing import TYPE_CHECKING, Any, NoReturn
 
 import django.conf
 from django.apps import apps
@@ -19,23 +20,22 @@ from django.core import checks
 from django.core.exceptions import ImproperlyConfigured
 
 from .._client import Client
-from .._errors import Error, NotNow, OutcomeUnknown, Permanent, Refused
+from .._errors import Error, NotNow, Permanent, Refused
 from .._log import describe, warn
-from .._messages import Delivery, Inspected, Json, Message, parse_optional_time
+from .._messages import Delivery, Json, Message, parse_optional_time
 from .._middleware import Middleware
+from .._results import encode_within_limit
 from .._state import LEASE_GONE
 from ._api import BaseTaskBackend, Status, base, exceptions, normalize_json, signals, tasks
 from ._call import call
 from ._commit import open_transactions
 from ._outbox import places
 from ._record import Record, now
+from ._results import DEAD_LETTERS, OLD_RESULTS, find_task, latest_record
 from ._unsent import send_after_commit
 
 if TYPE_CHECKING:
     from ._outbox.store import Outbox
-
-DEAD_LETTERS = "tasks-dead"
-RESULTS = "tasks-results"
 
 OPTIONS = ("CLIENT", "RETRIES", "KEEP_RESULTS", "OUTBOX", "MAX_PAYLOAD", "SHARED_LOOP", "TRACING")
 QUEUE_NAME = re.compile(r"[A-Za-z0-9_:-]{1,128}")
@@ -46,13 +46,16 @@ OUTBOX_DEDUP_WINDOW = 3600  # outlasts most outages, after which a row whose sen
 LEASE = 60
 GROUP_BYTES = 48  # a task's id with its framing, rounded up
 MAX_PAYLOAD = 1 << 20  # the server's default
-RESULTS_RETENTION = 24 * 3600  # removes the due results that no worker has removed
+LONGEST_WAIT = 24 * 3600  # after which a task's result can be found for less than KEEP_RESULTS
+LONGEST_DEDUP_WINDOW = 7 * 24 * 3600  # that the server accepts
+LONGEST_RETENTION = 365 * 24 * 3600  # likewise
+ACK_FOR = 1.0  # less than the time that a cancelled handler gets to return
 DEAD_LETTERS_RETENTION = 30 * 24 * 3600  # only for a cluster in which every queue has a retention
 
 NOT_INSTALLED = "The outbox needs its table. Add 'spoolraft.django' to INSTALLED_APPS, and run migrate."
-LEASE_EXPIRED = (
-    "The task failed, because the lease of its last attempt expired (failedBy: lease). "
-    "Its worker died or lost the cluster, so there is no traceback."
+SHORT_WINDOW = (
+    "queue %s: a result can be found only for %d seconds after its enqueue, which is less than KEEP_RESULTS. "
+    "That is the queue's dedupWindowSeconds, and a new queue would get %d."
 )
 
 # The lowest Django priority of each level from 1 to 9. Tasks without a priority get level 3, so that a negative
@@ -60,11 +63,6 @@ LEASE_EXPIRED = (
 LEVEL_STARTS = (-49, -9, 0, 1, 2, 5, 10, 50, 100)
 
 _clients: dict[str, Client] = {}  # by their arguments, because Django creates a backend for each thread
-
-
-class _Stored(NamedTuple):
-    message: Inspected
-    listed: Json  # only a list says how a message has failed in its queue
 
 
 class Backend(BaseTaskBackend):
@@ -98,7 +96,7 @@ class Backend(BaseTaskBackend):
         for queue in sorted(self.queues):
             if not QUEUE_NAME.fullmatch(queue):
                 yield f"The queue name {queue!r} is invalid. Use up to 128 of A-Z, a-z, 0-9, _, : and -."
-            elif queue in (DEAD_LETTERS, RESULTS):
+            elif queue in (DEAD_LETTERS, OLD_RESULTS):
                 yield f"The backend itself uses the queue {queue!r}. Choose another name."
         for name in self._misplaced:
             yield f"{name} has no effect here. Move it into OPTIONS."
@@ -151,34 +149,52 @@ class Backend(BaseTaskBackend):
         return _clients[key]
 
     def create_queues(self) -> None:
-        """Creates the queues that are missing. The others keep their settings, which an operator may have changed."""
+        """Creates the queues that are missing. The others keep their settings, but get the retention of results."""
         self._create_queues(None)
+        if self.supports_get_result:
+            for queue in sorted(self.queues):
+                self._keep_results_in(queue)
 
     def _create_queues(self, timeout: float | None) -> None:
-        shared = {"deadLetterQueue": DEAD_LETTERS, "leaseTimeoutSeconds": LEASE}
         created = self._create_queue(DEAD_LETTERS, timeout)
         if created and created["retentionSeconds"]:  # the cluster has not adopted log version 34
             with contextlib.suppress(Refused):  # the spool may have a lower limit
                 self.client.update_queue(DEAD_LETTERS, timeout=timeout, retentionSeconds=DEAD_LETTERS_RETENTION)
+        settings = {
+            "deadLetterQueue": DEAD_LETTERS,
+            "deadLetterExpired": True,
+            "leaseTimeoutSeconds": LEASE,
+            "maxRetries": self._retries + CRASH_RETRIES,
+            "dedupWindowSeconds": OUTBOX_DEDUP_WINDOW if self._uses_outbox else DEDUP_WINDOW,
+        }
         if self.supports_get_result:
-            self._create_queue(
-                RESULTS,
-                timeout,
-                **shared,
-                dedupWindowSeconds=DEDUP_WINDOW,
-                coalesce="debounce",
-                retentionSeconds=RESULTS_RETENTION,
-                deadLetterExpired=False,
-            )
+            settings["resultRetentionSeconds"] = self._result_retention
+            settings["dedupWindowSeconds"] = self._result_window
         for queue in sorted(self.queues):
-            self._create_queue(
-                queue,
-                timeout,
-                **shared,
-                dedupWindowSeconds=OUTBOX_DEDUP_WINDOW if self._uses_outbox else DEDUP_WINDOW,
-                deadLetterExpired=True,
-                maxRetries=self._retries + CRASH_RETRIES,
-            )
+            self._create_queue(queue, timeout, **settings)
+
+    @property
+    def _result_retention(self) -> int:
+        return min(math.ceil(self._keep_results.total_seconds()), LONGEST_RETENTION)
+
+    @property
+    def _result_window(self) -> int:
+        """A result is found by its task's key, which must therefore outlast both the task's wait and its result."""
+        return min(LONGEST_WAIT + self._result_retention, LONGEST_DEDUP_WINDOW)
+
+    def _keep_results_in(self, queue: str) -> None:
+        """Only raises the retention, because lowering that or changing the window would lose results."""
+        settings = self.client.get_queue(queue)["settings"]
+        if settings.get("resultRetentionSeconds", 0) < self._result_retention:
+            try:
+                self.client.update_queue(queue, resultRetentionSeconds=self._result_retention)
+            except Refused as e:
+                e.message += (
+                    f" KEEP_RESULTS needs resultRetentionSeconds={self._result_retention} on the queue {queue}."
+                )
+                raise
+        if (window := settings["dedupWindowSeconds"]) < self._result_retention:
+            warn(SHORT_WINDOW, queue, window, self._result_window)
 
     def _create_queue(self, queue: str, timeout: float | None, **settings: Any) -> Json | None:
         """Returns the queue's settings, or None if it existed."""
@@ -262,25 +278,25 @@ class Backend(BaseTaskBackend):
         except Error as e:
             if e.kind != "queue_not_found":
                 raise
-            self.create_queues()  # no worker has started yet
+            self._create_queues(None)  # no worker has started yet
             client.send(queue, message.payload, **options)
 
-    def handle(self, delivery: Delivery) -> None:
-        """Runs the task of a message. This is the handler for a Worker, or for `drain` in a test."""
+    def handle(self, delivery: Delivery) -> bytes | None:
+        """Runs the task of a message, and returns its result. This is the handler for a Worker, or for `drain`."""
         subject = f"message {delivery.id}"
         try:
             record = Record.decode(delivery)
             subject = f"task {record.id} ({record.task})"
-            self._run(delivery, record)
+            return self._run(delivery, record)
         except Permanent as e:
             warn("%s: it failed and becomes a dead letter: %s", subject, e, error=e.__cause__, level=logging.ERROR)
             raise
 
-    def _run(self, delivery: Delivery, record: Record) -> None:
+    def _run(self, delivery: Delivery, record: Record) -> bytes | None:
         task = record.load_task(self.alias)  # an ImportError is retried, because this worker may have older code
         was_attempted = delivery.retries or delivery.first_id or delivery.reason
-        if was_attempted and self.supports_get_result and (earlier := self._read(RESULTS, record.id)):
-            record = Record.decode(earlier.message)
+        if was_attempted and self.supports_get_result:
+            record = latest_record(self.client, delivery)
         record.begin_attempt(f"{socket.gethostname()}:{os.getpid()}", delivery.retries)
         try:
             with self._span(record):
@@ -291,12 +307,14 @@ class Backend(BaseTaskBackend):
             self._fail(delivery, record, task, e, retry=delivery.retries < self._retries)
             raise
         record.succeeded, record.finished_at = True, now()
+        result = None
         if self.supports_get_result:
-            self._store_value(delivery, record, task, value)
+            result = self._store_value(delivery, record, task, value)
         else:
             with contextlib.suppress(Exception):  # only the signal's receivers could see the value
                 record.value = normalize_json(value)
         signals.task_finished.send_robust(type(self), task_result=record.to_result(task, Status.SUCCESSFUL))
+        return result
 
     def _span(self, record: Record) -> contextlib.AbstractContextManager[object]:
         if not self._traces:
@@ -313,29 +331,26 @@ class Backend(BaseTaskBackend):
             raise Permanent(f"the task returned an object of type {type(value).__name__}, whose work was never done")
         return value
 
-    def _store_value(self, delivery: Delivery, record: Record, task: Any, value: Any) -> None:
-        """Acks a finished task with its result. If the cluster does not store that, the worker acks the task alone."""
+    def _store_value(self, delivery: Delivery, record: Record, task: Any, value: Any) -> bytes | None:
+        """Acks with the result, so that the signal's receivers can read it. If that fails, the worker repeats it."""
         try:
             record.value = normalize_json(value)
-            message = self._status_message(record)
+            result = encode_within_limit(delivery, record.encode(), "result")
         except Exception as e:
-            self._reject_value(delivery, record, task, e)
-        delivery._state.work_done = True  # the request can outlast the task's timeout or the drain timeout
+            if value is not None:
+                self._reject_value(delivery, record, task, e)
+            warn("task %s (%s): it succeeded, but its result is missing: %s", record.id, record.task, e)
+            return None
         try:
-            self.client.ack_and_send(delivery, RESULTS, message)
-        except Exception as e:
+            self.client.ack(delivery, result=result, timeout=ACK_FOR)
+        except Error as e:
             if isinstance(e, Refused) and e.kind in LEASE_GONE:
                 raise
-            was_too_large = isinstance(e, Error) and e.status == 413
-            cause_is_known = isinstance(e, Refused) and bool(e.kind)
-            is_too_large = not cause_is_known and _size(message) > self._max_payload  # its upload may be cut off
-            if value is not None and (was_too_large or is_too_large):
-                delivery._state.work_done = False
+            if e.status == 413:
                 self._reject_value(delivery, record, task, e)
-            problem = "may be missing" if isinstance(e, OutcomeUnknown) else "is missing"
-            warn("task %s (%s): it succeeded, but its result %s: %s", record.id, record.task, problem, describe(e))
-            if record.errors and not delivery._state.lost:
-                self._forget_failure(record.id)
+            if e.kind == "results_disabled":
+                warn("task %s (%s): it succeeded, but its result is missing: %s", record.id, record.task, e)
+        return result
 
     def _reject_value(self, delivery: Delivery, record: Record, task: Any, error: Exception) -> NoReturn:
         """A value that is not JSON or is too large fails its task for good, because another run would not help."""
@@ -346,15 +361,6 @@ class Backend(BaseTaskBackend):
         self._fail(delivery, record, task, error, retry=False)
         raise Permanent(describe(error)) from error  # it was cancelled, but has finished nevertheless
 
-    def _forget_failure(self, task_id: str) -> None:
-        """Removes the record of an earlier attempt, by which a task without a result would seem to have failed."""
-        try:
-            for listed in self.client.list_messages(RESULTS, group=task_id, handles=True):
-                if not Record.decode(self.client.inspect(listed["handle"])).succeeded:
-                    self.client.cancel(listed["handle"])
-        except Error as e:
-            warn("task %s: its result may still show an earlier failure: %s", task_id, e)
-
     def _fail(self, delivery: Delivery, record: Record, task: Any, error: BaseException, *, retry: bool) -> None:
         """Records an attempt's error, and raises Permanent unless the task gets another attempt."""
         if delivery.cancel_reason:
@@ -363,17 +369,13 @@ class Backend(BaseTaskBackend):
         record.finished_at = now()
         if self.supports_get_result:
             try:
-                self.client.send_batch(RESULTS, [self._status_message(record)])
-            except Error as e:
+                self.client.report(delivery, record.encode(), timeout=LEASE)
+            except (Error, ValueError) as e:
                 warn("task %s: its error could not be stored as its result: %s", record.id, e)
         if retry and not isinstance(error, Permanent):
             return
         signals.task_finished.send_robust(type(self), task_result=record.to_result(task, Status.FAILED))
         raise Permanent(describe(error)) from error
-
-    def _status_message(self, record: Record) -> Message:
-        removal = datetime.now(UTC) + self._keep_results
-        return Message(record.encode(), dedup_key=uuid.uuid4().hex, group=record.id, deliver_at=removal)
 
     def get_result(self, result_id: str) -> Any:
         if not self.supports_get_result:
@@ -383,36 +385,10 @@ class Backend(BaseTaskBackend):
         outbox = self._outbox
         if outbox and (unsent := places.even_in_async_code(lambda: outbox.find(result_id))):
             return unsent.to_result(unsent.load_task(self.alias), Status.READY)
-        # A task moves from its queue to the dead letters or the results, so reading in that order cannot miss it.
-        job = next(filter(None, (self._read(queue, result_id) for queue in sorted(self.queues))), None)
-        dead_letter = None if job else self._read(DEAD_LETTERS, result_id)
-        if not (latest := self._read(RESULTS, result_id) or job or dead_letter):
+        if not (found := find_task(self.client, sorted(self.queues), result_id)):
             raise exceptions.TaskResultDoesNotExist(result_id)
-        record = Record.decode(latest.message)
-        if record.succeeded:
-            status = Status.SUCCESSFUL
-        elif job and job.message.state != "failed":
-            status = Status.RUNNING if job.message.state == "pending" else Status.READY
-        else:
-            status = Status.FAILED
-            facts = _facts_of_failure(job, dead_letter)
-            if facts.get("failedBy") == "lease":
-                record.add_error(Permanent(LEASE_EXPIRED))
-            elif not record.errors:
-                record.add_error(_unrecorded_failure(facts))
+        record, status = found
         return record.to_result(record.load_task(self.alias), status)
-
-    def _read(self, queue: str, task_id: str) -> _Stored | None:
-        """Returns a task's last message in a queue."""
-        while True:
-            try:
-                listed = self.client.list_messages(queue, group=task_id, handles=True)
-                return _Stored(self.client.inspect(listed[-1]["handle"]), listed[-1]) if listed else None
-            except Error as e:
-                if e.kind == "queue_not_found":
-                    return None
-                if e.kind != "stale_token":
-                    raise
 
 
 def backends_with_outbox() -> list[Backend]:
@@ -428,16 +404,3 @@ def backends_with_outbox() -> list[Backend]:
 def _size(message: Message) -> int:
     """Returns the bytes that count toward the server's limit."""
     return len(message.body) + (GROUP_BYTES if message.group else 0)
-
-
-def _facts_of_failure(job: _Stored | None, dead_letter: _Stored | None) -> Mapping[str, Any]:
-    """Returns what the queue knows. A redriven job's origin describes an earlier failure, so it does not count."""
-    if dead_letter:
-        return dead_letter.message.moved_from or {}
-    return job.listed if job else {}
-
-
-def _unrecorded_failure(facts: Mapping[str, Any]) -> Permanent:
-    """Stands for an error whose record was never stored or has been removed."""
-    known = ", ".join(f"{name}: {facts[name]}" for name in ("failedBy", "reason") if facts.get(name))
-    return Permanent(f"The task failed, but no traceback is stored ({known or 'the queue knows no reason'}).")

@@ -1,4 +1,4 @@
-"""The JSON form of a task. A task's message and its status record both have it."""
+"""The JSON form of a task. A task's payload, its progress and its result all have it."""
 
 import json
 import traceback

@@ -78,16 +78,16 @@ class Work:
             for thread in threads:
                 thread.join(end - time.monotonic())
 
-    def _handle(self, delivery: Delivery) -> None:
+    def _handle(self, delivery: Delivery) -> bytes | None:
         with self._lock:
             self._tasks_left = left = self._tasks_left - 1
         if left <= 0:
             self._retire()
         if left < 0:  # it arrived together with the last task
             self._backend.client.release(delivery)
-            return
+            return None
         try:
-            self._backend.handle(delivery)
+            return self._backend.handle(delivery)
         except Permanent as e:
             cause = e.__cause__ or e
             raise Permanent(with_place(describe(e), cause)) from cause

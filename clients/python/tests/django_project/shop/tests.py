@@ -137,8 +137,10 @@ class BackendTest(SpoolTest):
         assert (result.status, result.return_value, result.attempts) == ("SUCCESSFUL", ["ü\ud800", 1], 1)
         assert result.enqueued_at <= result.started_at <= result.finished_at
         assert self.spool.sent("default") == []
-        [record] = self.spool.sent("tasks-results")
-        assert (record.visible_at - result.finished_at).days == 30
+        [kept] = self.spool.client.list_results("default")
+        assert datetime.fromisoformat(kept["expiresAt"]) - datetime.fromisoformat(kept["finishedAt"]) == timedelta(
+            days=30
+        )
         for unknown in "0" * 32, "", "no id":
             with self.assertRaises(exceptions.TaskResultDoesNotExist):
                 backend.get_result(unknown)
@@ -162,13 +164,14 @@ class BackendTest(SpoolTest):
             transaction.set_rollback(True)
         assert self.waiting() == [["committed"], "committed in both"]
 
-    def test_only_results_expire_and_they_become_no_dead_letters(self) -> None:
+    @configured(KEEP_RESULTS=timedelta(hours=1))
+    def test_only_results_expire_and_they_need_no_queue(self) -> None:
         backend.create_queues()
-        queues = {
-            name: self.spool.client.get_queue(name)["settings"] for name in ("default", "tasks-dead", "tasks-results")
-        }
-        assert [queue["retentionSeconds"] for queue in queues.values()] == [0, 0, 24 * 3600]
-        assert not queues["tasks-results"].get("deadLetterExpired")
+        queue, dead = (self.spool.client.get_queue(name)["settings"] for name in ("default", "tasks-dead"))
+        assert (queue["retentionSeconds"], dead["retentionSeconds"]) == (0, 0)
+        assert (queue["resultRetentionSeconds"], queue["dedupWindowSeconds"]) == (3600, 25 * 3600)
+        with self.assertRaisesRegex(spoolraft.Refused, "queue_not_found"):
+            self.spool.sent("tasks-results")
 
     def test_dead_letters_stay_for_30_days_if_every_queue_gets_a_retention(self) -> None:
         create = functools.partialmethod(spoolraft.Client.create_queue, retentionSeconds=4 * 24 * 3600)
@@ -218,11 +221,13 @@ class BackendTest(SpoolTest):
         [letter] = self.spool.sent("tasks-dead")
         assert letter.moved_from["reason"] == "OSError: down"
         assert (refreshed(result).status, result.errors[0].exception_class) == ("FAILED", OSError)
+        assert "in fragile" in result.errors[0].traceback
 
         self.redrive()
         assert (refreshed(result).status, result.finished_at) == ("READY", None)
         self.drain()
         assert (refreshed(result).return_value, len(result.errors)) == (2, 1)
+        assert "OSError: down" in result.errors[0].traceback
 
     @configured(RETRIES=2)
     def test_retries_end_at_their_limit_or_at_a_permanent_error(self) -> None:
@@ -237,7 +242,7 @@ class BackendTest(SpoolTest):
             assert (refreshed(result).status, result.attempts, len(result.errors)) == (status, attempts, len(errors))
 
     def test_a_result_that_cannot_be_stored_fails_its_task_at_once(self) -> None:
-        for task, error in (tasks.large, spoolraft.Refused), (tasks.not_json, TypeError):
+        for task, error in (tasks.large, ValueError), (tasks.not_json, TypeError):
             result = task.enqueue()
             assert len(self.drain()) == 1
             assert (refreshed(result).status, result.errors[0].exception_class) == ("FAILED", error)
@@ -246,10 +251,9 @@ class BackendTest(SpoolTest):
         body = json.dumps(quotas).encode()
         self.spool.client._transport.call(Request("PATCH", self.spool._path, Response.json, body=body))
 
-    def test_a_full_spool_drains_and_each_task_runs_once(self) -> None:
+    def test_a_full_spool_drains_and_keeps_every_result(self) -> None:
         for quota, limit in ("maxMessages", 12), ("maxDataBytes", 8000), ("maxDedupKeys", 12):
-            with self.subTest(quota), Spool() as self.spool, self.logged("WARNING") as log:
-                logging.getLogger("spoolraft").warning("A quota on messages leaves room for every result.")
+            with self.subTest(quota), Spool() as self.spool:
                 backend.create_queues()
                 self.set_quotas(**{quota: limit})
                 results = []
@@ -257,58 +261,30 @@ class BackendTest(SpoolTest):
                     while True:
                         results.append(echo.enqueue("x" * 500))
                 assert [attempt.error for attempt in self.drain()] == [None] * len(results)
-                assert self.spool.sent("default") == self.spool.sent("tasks-dead") == []
-                missing = {result.id for result in results} - {m.group for m in self.spool.sent("tasks-results")}
-                assert bool(missing) == (quota != "maxMessages")
-                assert missing == {line.split()[1] for line in log if "its result is missing" in line}
+                assert {refreshed(result).return_value for result in results} == {"x" * 500}
 
-    @configured(MAX_PAYLOAD=1000)  # the cluster allows more
-    def test_a_large_result_in_a_full_spool_does_not_fail_its_task(self) -> None:
-        echo.enqueue("x" * 2000)
-        self.set_quotas(maxDataBytes=3000)
+    def test_the_worker_repeats_an_ack_that_failed_in_the_task(self) -> None:
+        result = tasks.fragile.enqueue()
+        with mock.patch.object(spoolraft.Client, "ack", side_effect=spoolraft.Refused("Full.", 507, "node_full")):
+            self.work("--max-tasks", "1")
+        assert refreshed(result).return_value == 1
+
+    def test_a_queue_without_the_setting_gets_it_or_stops_the_worker(self) -> None:
+        client = self.spool.client
+        client.create_queue("default", dedupWindowSeconds=3600)
+        result = echo.enqueue(7)
+        assert refreshed(result).status == "READY"
+        forbidden = mock.patch.object(spoolraft.Client, "update_queue", side_effect=spoolraft.Refused("No.", 403))
+        with forbidden, self.assertRaisesRegex(CommandError, "resultRetentionSeconds=2592000 on the queue default"):
+            self.work()
         with self.logged("WARNING") as log:
-            assert [attempt.error for attempt in self.drain()] == [None]
-        assert "its result is missing" in "".join(log)
-
-    def test_a_task_succeeds_whatever_keeps_its_result_out(self) -> None:
-        client, real = self.spool.client, Transport._exchange
-
-        def responding(status: int, kind: str) -> Any:
-            def exchange(transport: Transport, node: str, request: Request[Any], *rest: Any) -> Response:
-                if not request.path.endswith("/ack-and-send"):
-                    return real(transport, node, request, *rest)
-                return Response(status, {}, json.dumps({"message": "No.", "kind": kind}).encode(), 0)
-
-            return mock.patch.object(Transport, "_exchange", exchange)
-
-        def succeeds_at_the_second_attempt() -> None:
-            assert [bool(attempt.error) for attempt in self.drain()] == [True, False]
-            with self.assertRaises(exceptions.TaskResultDoesNotExist):  # the first attempt's record says FAILED
-                result.refresh()
-
-        with configured(RETRIES=3), mock.patch.object(client._transport, "retry_for", 0):
-            for status, kind in (507, "node_full"), (403, ""), (503, ""), (500, "operation_unconfirmed"):
-                with self.subTest(status), responding(status, kind):
-                    tasks.outage.append(ValueError())
-                    result = tasks.fragile.enqueue()
-                    succeeds_at_the_second_attempt()
-            tasks.outage.append(ValueError())
-            result = tasks.fragile.enqueue()
-            client.delete_queue("tasks-results")
-            succeeds_at_the_second_attempt()
-
-    def test_a_task_is_acked_if_its_result_outlasts_the_drain_timeout(self) -> None:
-        def hang(*_: Any) -> None:
-            worker.stop()
-            stopped.wait()
-
-        stopped = threading.Event()
-        self.addCleanup(stopped.set)
-        echo.enqueue()
-        worker = spoolraft.Worker(self.spool.client, "default", backend.handle, drain_timeout=0)
-        with mock.patch.object(spoolraft.Client, "ack_and_send", hang):
-            worker.run()
-        assert self.spool.client.get_queue("default")["stats"]["ackedTotal"] == 1
+            backend.create_queues()
+        assert "only for 3600 seconds" in log[0]
+        self.drain()
+        with configured(KEEP_RESULTS=timedelta(seconds=1)):
+            backend.create_queues()
+        assert client.get_queue("default")["settings"]["resultRetentionSeconds"] == 30 * 24 * 3600
+        assert refreshed(result).return_value == 7
 
     def test_a_task_that_fails_without_a_record_is_reported(self) -> None:
         result = echo.enqueue()
@@ -404,17 +380,17 @@ class BackendTest(SpoolTest):
         assert not backend.supports_get_result
         with self.assertRaisesRegex(NotImplementedError, "KEEP_RESULTS"):
             result.refresh()
-        with self.assertRaisesRegex(spoolraft.Refused, "queue_not_found"):
-            self.spool.sent("tasks-results")
+        assert not self.spool.client.get_queue("default")["settings"].get("resultRetentionSeconds")
 
-    def test_the_command_runs_tasks_removes_due_results_and_keeps_settings(self) -> None:
+    def test_the_command_runs_tasks_removes_old_results_and_keeps_settings(self) -> None:
         client = self.spool.client
         client.create_queue("default", dedupWindowSeconds=60, maxRetries=3)
+        client.create_queue("tasks-results")
+        client.send("tasks-results", "due")
         plain, coroutine = echo.enqueue(), tasks.double.enqueue(21)
         with self.worker("--queue", "mail", "--concurrency", "2"):
             until(lambda: refreshed(coroutine).is_finished)
             assert (coroutine.return_value, refreshed(plain).status) == (42, "READY")
-            self.spool.run_now("tasks-results")
             until(lambda: not self.spool.sent("tasks-results"))
         assert client.get_queue("default")["settings"]["maxRetries"] == 3
 
@@ -617,7 +593,7 @@ class WorkTest(SpoolTest):
     def test_a_task_runs_under_its_former_name(self) -> None:
         backend.create_queues()
         record = {"id": "0" * 32, "task": "shop.tasks.former_echo", "args": [7], "kwargs": {}, "queue": "default"}
-        self.spool.client.send("default", record)
+        self.spool.client.send("default", record, dedup_key=record["id"])
         self.drain()
         assert echo.get_result(record["id"]).return_value == 7
 

@@ -11,8 +11,9 @@ from django.core.management.base import BaseCommand, CommandError
 from ...._errors import Error
 from ...._worker import Worker
 from ..._api import tasks
-from ..._backend import RESULTS, Backend
+from ..._backend import Backend
 from ..._probes import serving_probes
+from ..._results import OLD_RESULTS
 from ..._work import Work
 
 REMOVALS_AT_A_TIME = 16
@@ -46,13 +47,9 @@ class Command(BaseCommand):
             limits = {name: options[name] for name in ("concurrency", "timeout", "drain_timeout")}
             limits["prefetch"] = options.get("prefetch", True)
             work = Work(backend, queues, limits, options.get("max_tasks"))
-            removers = []
-            if backend.supports_get_result:  # a result comes due when it is time to remove it
-                plain = copy.copy(backend.client)
-                plain._middleware = ()  # a removal is not the application's work
-                removers.append(Worker(plain, RESULTS, lambda _: None, concurrency=REMOVALS_AT_A_TIME))
             self.stderr.write("Connecting to spoolraft", style_func=str)  # in an outage, the next line takes a minute
             backend.create_queues()
+            removers = _removers_of_old_results(backend)
             address = options.get("probes")
             with serving_probes(address, work.task_workers) if address else contextlib.nullcontext():
                 work.run(*removers, batch=options.get("batch", False), on_ready=lambda: self._announce(queues))
@@ -62,3 +59,19 @@ class Command(BaseCommand):
     def _announce(self, queues: list[str]) -> None:
         self.stdout.write(f"Running the tasks of: {', '.join(queues)}")
         self.stdout.flush()
+
+
+def _removers_of_old_results(backend: Backend) -> list[Worker]:
+    """Such a result comes due when it is time to remove it. The queue's retention would raise an alert first."""
+    if not backend.supports_get_result:
+        return []
+    try:
+        if not backend.client.get_queue(OLD_RESULTS)["stats"]["total"]:  # so that the queue can be deleted
+            return []
+    except Error as e:
+        if e.kind != "queue_not_found":
+            raise
+        return []
+    plain = copy.copy(backend.client)
+    plain._middleware = ()  # a removal is not the application's work
+    return [Worker(plain, OLD_RESULTS, lambda _: None, concurrency=REMOVALS_AT_A_TIME)]

@@ -1,7 +1,7 @@
 package fsm
 
 import (
-	"math"
+	"encoding/binary"
 	"strings"
 
 	"github.com/spoolraft/spoolraft/fsm/internal/table"
@@ -33,7 +33,8 @@ func (s Stage) LeadsOn() bool { return s == StageContinued || s == StageMoved }
 type Finished struct {
 	Number       uint64
 	Stage        Stage
-	Tenant       string `json:",omitempty"`
+	Tenant       string      `json:",omitempty"`
+	Group        Fingerprint `json:"-"` // of its [GroupKey]; zero if it had none
 	Attempts     uint32
 	CreatedAtMs  int64
 	StartedAtMs  int64
@@ -45,7 +46,7 @@ type Finished struct {
 }
 
 func (f *Finished) digest() uint64 {
-	return uint64(digest(80).word(f.Number).word(f.packed()).text(f.Tenant).text(f.Reason).word(f.Next.Queue).word(f.Next.Message).
+	return uint64(digest(80).word(f.Number).word(f.packed()).fingerprint(&f.Group).text(f.Tenant).text(f.Reason).word(f.Next.Queue).word(f.Next.Message).
 		word(uint64(f.CreatedAtMs)).word(uint64(f.StartedAtMs)).word(uint64(f.FinishedAtMs)).word(uint64(f.KeptFromMs)))
 }
 
@@ -62,12 +63,22 @@ func (f *Finished) text() string {
 	return f.Tenant + tenantMark + f.Reason
 }
 
+func (f *Finished) hasGroup() bool { return f.Group != Fingerprint{} }
+
+// placeInGroup returns the key of the message in [archive.byGroup].
+func (f *Finished) placeInGroup() table.Key {
+	return table.Key{First: binary.BigEndian.Uint64(f.Group[:]), Second: uint64(f.KeptFromMs), Third: f.Number}
+}
+
+type finishedRow = [11]uint64
+
 // archive holds what a queue keeps of its finished messages, and the outputs of all its messages.
 type archive struct {
-	retentionMs int64                          // the setting or the spool's limit, whichever is lower
-	rows        table.Table[[8]uint64, string] // by message number
-	byAge       timeline                       // by [Finished.KeptFromMs]
-	content     uint64                         // the sum of the rows' digests
+	retentionMs int64                            // the setting or the spool's limit, whichever is lower
+	rows        table.Table[finishedRow, string] // by message number
+	byGroup     table.Table[[3]uint64, struct{}] // see [Finished.placeInGroup]
+	byAge       timeline                         // by [Finished.KeptFromMs]
+	content     uint64                           // the sum of the rows' digests
 	outputs     outputs
 }
 
@@ -76,7 +87,7 @@ func (a *archive) fork(epoch uint64) *archive {
 	if a == nil {
 		return nil
 	}
-	return &archive{a.retentionMs, a.rows.Fork(epoch), a.byAge.fork(epoch), a.content, a.outputs.fork(epoch)}
+	return &archive{a.retentionMs, a.rows.Fork(epoch), a.byGroup.Fork(epoch), a.byAge.fork(epoch), a.content, a.outputs.fork(epoch)}
 }
 
 func newArchive(epoch uint64, retentionMs int64) *archive {
@@ -84,7 +95,7 @@ func newArchive(epoch uint64, retentionMs int64) *archive {
 }
 
 func (a *archive) get(number uint64) (Finished, bool) {
-	var r [8]uint64
+	var r finishedRow
 	text, ok := a.rows.Get(table.Key{First: number}, &r)
 	if !ok {
 		return Finished{}, false
@@ -92,23 +103,30 @@ func (a *archive) get(number uint64) (Finished, bool) {
 	return finishedIn(&r, text), true
 }
 
-func finishedIn(r *[8]uint64, text string) Finished {
+func finishedIn(r *finishedRow, text string) Finished {
+	var group Fingerprint
+	binary.BigEndian.PutUint64(group[:8], r[8])
+	binary.BigEndian.PutUint64(group[8:], r[9])
 	tenant, reason, _ := strings.Cut(text, tenantMark)
 	keptFromMs := int64(r[1])
 	return Finished{
 		Number: r[0], KeptFromMs: keptFromMs,
 		CreatedAtMs: timeSince(keptFromMs, r[2]), StartedAtMs: timeSince(keptFromMs, r[3]), FinishedAtMs: timeSince(keptFromMs, r[4]),
 		Attempts: uint32(r[5] >> 16), Failure: Failure(r[5] >> 8), Stage: Stage(r[5]), Next: MessageID{r[6], r[7]},
-		Tenant: tenant, Reason: reason,
+		Group: group, Tenant: tenant, Reason: reason,
 	}
 }
 
 // add stores the row of a message that has none.
 func (a *archive) add(f *Finished) {
-	a.rows.Set(&[8]uint64{
+	a.rows.Set(&finishedRow{
 		f.Number, uint64(f.KeptFromMs), since(f.KeptFromMs, f.CreatedAtMs), since(f.KeptFromMs, f.StartedAtMs), since(f.KeptFromMs, f.FinishedAtMs),
-		f.packed(), f.Next.Queue, f.Next.Message,
+		f.packed(), f.Next.Queue, f.Next.Message, binary.BigEndian.Uint64(f.Group[:8]), binary.BigEndian.Uint64(f.Group[8:]),
 	}, f.text())
+	if f.hasGroup() {
+		place := f.placeInGroup()
+		a.byGroup.Set(&[3]uint64{place.First, place.Second, place.Third}, struct{}{})
+	}
 	a.byAge.Set(timed{f.KeptFromMs, f.Number})
 	a.content += f.digest()
 }
@@ -117,15 +135,22 @@ func (a *archive) add(f *Finished) {
 func (a *archive) forget(number uint64) {
 	a.outputs.remove(number)
 	if f, ok := a.get(number); ok {
-		a.rows.Remove(table.Key{First: number})
-		a.byAge.Delete(timed{f.KeptFromMs, number})
-		a.content -= f.digest()
+		a.removeRow(&f)
 	}
+}
+
+func (a *archive) removeRow(f *Finished) {
+	a.rows.Remove(table.Key{First: f.Number})
+	a.byAge.Delete(timed{f.KeptFromMs, f.Number})
+	if f.hasGroup() {
+		a.byGroup.Remove(f.placeInGroup())
+	}
+	a.content -= f.digest()
 }
 
 // ascend yields the rows from a number on.
 func (a *archive) ascend(from uint64, yield func(Finished) bool) {
-	var r [8]uint64
+	var r finishedRow
 	for rows := a.rows.Seek(table.Key{First: from}); ; {
 		if text, ok := rows.Next(&r); !ok || !yield(finishedIn(&r, text)) {
 			return
@@ -164,6 +189,9 @@ func (q *queue) summary(number uint64, x *message) Finished {
 	f := Finished{
 		Number: number, Stage: StageWaiting, Tenant: q.tenants.name(x.tenant), Attempts: uint32(x.retries),
 		CreatedAtMs: x.createdAtMs, StartedAtMs: x.firstReceivedMs, Reason: q.reason(number),
+	}
+	if x.group != nil {
+		f.Group = *x.group
 	}
 	switch x.state {
 	case StatePending:
@@ -208,22 +236,27 @@ func (q *queue) keepFinished(number uint64, x *message, d departure) {
 	if d.continues {
 		f.Stage = StageContinued
 	}
-	if f.Stage == StageSucceeded || f.Stage.LeadsOn() {
+	if f.Stage == StageSucceeded || f.Stage == StageContinued {
 		q.archive.outputs.remove(number)
 	}
 	q.archive.add(&f)
 }
 
 // noteRedrive points the row in the queue where a dead letter failed to the message's new id.
-func (m *Machine) noteRedrive(sp *spool, o *Origin, tenant string, next MessageID) {
+func (m *Machine) noteRedrive(sp *spool, o *Origin, letter Finished, next MessageID) {
 	q, ok := m.queues.Get(o.ID.Queue)
 	if !ok || !q.keepsResults() {
 		return
 	}
 	q = m.own(q)
-	q.archive.forget(o.ID.Message)
+	failed, ok := q.archive.get(o.ID.Message)
+	if ok && m.nowMs < failed.KeptFromMs+q.archive.retentionMs {
+		q.archive.removeRow(&failed) // The progress stays.
+	} else {
+		q.archive.forget(o.ID.Message)
+	}
 	q.archive.add(&Finished{
-		Number: o.ID.Message, Stage: StageMoved, Tenant: tenant, Attempts: o.Receives, Next: next,
+		Number: o.ID.Message, Stage: StageMoved, Tenant: letter.Tenant, Group: letter.Group, Attempts: o.Receives, Next: next,
 		CreatedAtMs: o.CreatedAtMs, StartedAtMs: o.FirstReceivedAtMs, FinishedAtMs: m.nowMs, KeptFromMs: m.nowMs,
 	})
 	m.count(sp, q, q.counts())
@@ -256,49 +289,4 @@ func (q *queue) purgeFinished(j *Job, n int) (more bool) {
 		q.archive.forget(number)
 	}
 	return more
-}
-
-// ListedFinished is a row in the result of a [QueryFinished].
-type ListedFinished struct {
-	Finished
-	ExpiresAtMs int64
-	OutputBytes uint32 `json:",omitempty"`
-}
-
-// readFinished serves QueryFinished.
-func (m *Machine) readFinished(nowMs int64, query *Query, a *QueryResult) {
-	q, ok := m.peek(query.Spool, query.Queue, nowMs)
-	switch {
-	case !ok:
-		a.Code = CodeQueueNotFound
-		return
-	case query.Limit < 1:
-		a.Code = CodeInvalidCommand
-		return
-	case !q.keepsResults():
-		a.Code = CodeResultsDisabled
-		return
-	}
-	a.QueueNumber = q.number
-	before := table.Key{First: math.MaxInt64}
-	if query.AfterMessage > 0 {
-		before = table.Key{First: uint64(query.AfterMs), Second: query.AfterMessage}
-	}
-	var r [2]uint64
-	for older := q.archive.byAge.Seek(before); older.Previous(&r); {
-		if r[1]%1024 == 0 && query.abandoned() {
-			return
-		}
-		f, _ := q.archive.get(r[1])
-		matches := (query.Tenant == "" || f.Tenant == query.Tenant) && (query.Stage == 0 || f.Stage == query.Stage)
-		if !matches {
-			continue
-		}
-		a.More = len(a.Finished) == query.Limit
-		if a.More {
-			return
-		}
-		_, layout, _ := q.archive.outputs.find(f.Number)
-		a.Finished = append(a.Finished, ListedFinished{f, f.KeptFromMs + q.archive.retentionMs, layout.size()})
-	}
 }

@@ -96,7 +96,7 @@ func loadedStatus(t *rapid.T, read func(string, fsm.Ref) fsm.Status, id fsm.Mess
 func (r *resultTrial) compareStatuses(t *rapid.T) {
 	queries := []fsm.Query{{Queue: "a", Limit: 2}, {Queue: "a", Limit: 1000, Tenant: "x"}, {Queue: "a", Limit: 1000, Stage: fsm.StageSucceeded}}
 	for _, queue := range queueNames {
-		queries = append(queries, fsm.Query{Queue: queue, Limit: 1000})
+		queries = append(queries, fsm.Query{Queue: queue, Limit: 1000}, fsm.Query{Queue: queue, Limit: 1000, Group: "g"}, fsm.Query{Queue: queue, Limit: 1, Group: "g", Tenant: "x"})
 	}
 	for i := range queries {
 		queries[i].Kind, queries[i].Spool = fsm.QueryFinished, fsm.DefaultSpool
@@ -104,6 +104,8 @@ func (r *resultTrial) compareStatuses(t *rapid.T) {
 	for _, f := range r.model.Read(queries[0]).Finished {
 		next := queries[0]
 		next.AfterMs, next.AfterMessage = f.KeptFromMs, f.Number
+		queries = append(queries, next)
+		next.Group = "g"
 		queries = append(queries, next)
 	}
 	listed := readModel(r.model, queries)
@@ -137,7 +139,7 @@ func (r *resultTrial) checkWaiters(t *rapid.T) {
 			t.Fatalf("the waiters of %v were not told that %s became %s", id, show(was), show(atPlace))
 		}
 		isFinal := was.Ended() && was.Stage != fsm.StageFailed && was.Stage != fsm.StageGone
-		if isFinal && now.Stage != fsm.StageGone && (now.Stage != was.Stage || now.Output != was.Output) {
+		if isFinal && now.Stage != fsm.StageGone && (now.Stage != was.Stage || now.Stage == fsm.StageSucceeded && now.Output != was.Output) {
 			t.Fatalf("%v had ended as %s, and is now %s", id, show(was), show(now))
 		}
 	}

@@ -56,10 +56,23 @@ func (m *Machine) Status(spool string, ref Ref) Status {
 	}
 	s := m.statusAt(spool, first)
 	for steps := 1; s.Stage.LeadsOn() && steps < maxSteps; steps++ {
+		earlier := s
 		s = m.statusAt(spool, s.Next)
+		s.inheritProgress(&earlier)
 	}
 	s.First = first
 	return s
+}
+
+// inheritProgress gives a message the progress that it had before a move, until it reports again or is acked.
+func (s *Status) inheritProgress(earlier *Status) {
+	showsProgress := s.Code == CodeOK && s.Stage != StageSucceeded && s.Stage != StageContinued && s.Stage != StageGone
+	if showsProgress && !s.HasOutput {
+		s.HasOutput = earlier.HasOutput
+		s.Output = earlier.Output
+		s.outputID = earlier.outputID
+		s.placed = earlier.placed
+	}
 }
 
 func (m *Machine) resolve(spool string, ref Ref) (MessageID, Code) {

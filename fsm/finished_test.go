@@ -120,12 +120,16 @@ func TestAResultGrowsTheStateOnlyBeyondWhatItFrees(t *testing.T) {
 func TestAFinishedMessageFitsItsReserve(t *testing.T) {
 	testtier.Need(t, testtier.All, "measures the heap of large queues")
 	const n = 51_200
-	for _, tenants := range []int{0, 100, n} {
-		c := &churn{load: newLoad(t), random: rand.New(rand.NewPCG(1, 2)), queues: []string{"q"}, stepMs: 60_000, tokens: make([]fsm.Token, 0, n)}
+	for _, shape := range []struct{ tenants, groups int }{{0, 0}, {100, 0}, {n, 0}, {0, n / 128}, {0, n}, {n, n}} {
+		tenants := shape.tenants
+		c := &churn{load: newLoad(t), random: rand.New(rand.NewPCG(1, 2)), queues: []string{"q"}, stepMs: 1_000, tokens: make([]fsm.Token, 0, n)}
 		c.apply(fsm.AdoptRules(fsm.LastVersion, false))
-		c.apply(fsm.Command{Op: fsm.OpUpdateQueue, Queue: "q", Patch: keepResults(fsm.MaxRetentionSeconds)})
+		c.apply(fsm.Command{Op: fsm.OpUpdateQueue, Queue: "q", Patch: fsm.FullPatch(fsm.Settings{ResultRetentionSeconds: fsm.MaxRetentionSeconds})})
 		for i := range n {
 			s := send("q", "")
+			if shape.groups > 0 {
+				s.Envelope = envelope(tenantNumber(i%shape.groups), nil)
+			}
 			if tenants > 0 {
 				s = inTenant(s, tenantNumber(i%tenants))
 			}
@@ -137,9 +141,9 @@ func TestAFinishedMessageFitsItsReserve(t *testing.T) {
 			c.leaseAll()
 			c.settleAll(func() fsm.Command { return fsm.Command{Op: fsm.OpAck} })
 		})
-		t.Logf("%d tenants: grown by %.1f bytes per message, of %.1f in reserve", tenants, grown/n, reserved/n)
+		t.Logf("%+v: grown by %.1f bytes per message, of %.1f in reserve", shape, grown/n, reserved/n)
 		if grown > reserved {
-			t.Errorf("with %d tenants, finished messages outgrow their reserve", tenants)
+			t.Errorf("with %+v, finished messages outgrow their reserve", shape)
 		}
 	}
 }

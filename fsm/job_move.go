@@ -73,7 +73,7 @@ func (m *Machine) moveOrSkip(sp *spool, q *queue, j *Job, number uint64, x messa
 	}
 	to, _ := m.find(sp, name)
 	if origin != nil && origin.DeadLettered {
-		m.noteRedrive(sp, origin, q.tenants.name(x.tenant), MessageID{to.number, to.nextMessage})
+		m.noteRedrive(sp, origin, q.summary(number, &x), MessageID{to.number, to.nextMessage})
 	}
 	q.moveTo(to, number, x, m.nowMs, false)
 	m.done(sp, to)

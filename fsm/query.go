@@ -196,7 +196,7 @@ const (
 	QueryReasons QueryKind = 21 // Queue, State, Tenant, ByReason, Limit -> Reasons, More
 
 	// QueryFinished lists the finished messages that a queue keeps, newest first.
-	QueryFinished QueryKind = 22 // Queue, Tenant, Stage, Limit, AfterMs, AfterMessage -> Finished, More
+	QueryFinished QueryKind = 22 // Queue, Tenant, Group, Stage, Limit, AfterMs, AfterMessage -> Finished, More
 
 	lastQuery = QueryFinished
 )

@@ -1804,6 +1804,10 @@ paths:
           in: query
           description: Lists only this tenant's messages.
           schema: { $ref: "#/components/schemas/TenantName" }
+        - name: group
+          in: query
+          description: Lists only the messages of this group of the `tenant`, or of the messages without one.
+          schema: { $ref: "#/components/schemas/Group" }
         - $ref: "#/components/parameters/limit"
         - name: after
           in: query

@@ -167,8 +167,8 @@ func (c *request) completeFromTrail(a *awaited) *problem {
 func listResults(c *request) *problem {
 	after := c.query.afterID
 	result, p := c.read(fsm.Query{
-		Kind: fsm.QueryFinished, Queue: c.queue, Tenant: c.query.tenant, Stage: c.query.stage, Limit: c.query.limit,
-		AfterMs: int64(after.Queue), AfterMessage: after.Message,
+		Kind: fsm.QueryFinished, Queue: c.queue, Tenant: c.query.tenant, Group: c.query.group, Stage: c.query.stage,
+		Limit: c.query.limit, AfterMs: int64(after.Queue), AfterMessage: after.Message,
 	})
 	if p != nil {
 		return p

@@ -291,6 +291,19 @@ func TestResultsAreListedByTenantNewestFirst(t *testing.T) {
 	}
 }
 
+func TestResultsAreListedByGroup(t *testing.T) {
+	s, _ := newDeliveryServer(t, keepsResults)
+	for _, headers := range [][]string{{headerGroup, "g"}, {headerGroup, "h"}, {headerGroup, "g", headerTenant, "a"}, nil} {
+		sendOne(t, s, headers...)
+		wantStatus(t, do(s, "POST", spoolURL+"/ack", "", headerLease, nextLease(t, s)), 204)
+	}
+	for query, want := range map[string]string{"group=g": "1-1", "group=g&tenant=a": "1-3"} {
+		if got := decode[page[statusJSON]](t, do(s, "GET", testQueue+"/results?"+query, "")).Items; len(got) != 1 || got[0].ID != want {
+			t.Errorf("%s lists %s", query, encodeJSON(got))
+		}
+	}
+}
+
 func TestAQueueThatKeepsResultsIsNotDrainedAway(t *testing.T) {
 	s, _ := newDeliveryServer(t, keepsResults)
 	wantProblem(t, do(s, "DELETE", testQueue+"?mode=drain", ""), 409, "results_kept")

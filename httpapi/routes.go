@@ -145,7 +145,7 @@ var operations = []operation{
 		query: paramWait.bit() | paramUntil.bit(), body: bodyBatch, run: waitForResults},
 	{name: "cancel", method: http.MethodPost, path: spoolPath + "/cancel", scope: ScopeReceive, orScope: ScopeSend, query: paramReference.bit(), run: cancelMessage},
 	{name: "results_list", method: http.MethodGet, path: queuePath + "/results", scope: ScopeRead,
-		query: paramStage.bit() | paramTenant.bit() | paramLimit.bit() | paramAfterResult.bit() | paramConsistency.bit(), run: listResults},
+		query: paramStage.bit() | paramTenant.bit() | paramGroup.bit() | paramLimit.bit() | paramAfterResult.bit() | paramConsistency.bit(), run: listResults},
 
 	{name: "send_batch", method: http.MethodPost, path: queuePath + "/send-batch", scope: ScopeSend, query: paramHandle.bit() | paramRepeatable.bit(), body: bodyBatch, run: sendBatch},
 	{name: "receive_batch", method: http.MethodPost, path: queuePath + "/recv-batch", scope: ScopeReceive, query: paramMax.bit() | paramWait.bit() | receiveOptions | paramPerGroup.bit() | paramLeasesOnly.bit(),

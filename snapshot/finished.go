@@ -5,15 +5,28 @@ import "github.com/spoolraft/spoolraft/fsm"
 func appendFinished(dst []byte, f *fsm.Finished) []byte {
 	dst = appendUvarints(append(dst, recordFinished, byte(f.Stage), byte(f.Failure)), f.Number, uint64(f.Attempts), f.Next.Queue, f.Next.Message)
 	dst = appendUvarints(dst, uint64(f.CreatedAtMs), uint64(f.StartedAtMs), uint64(f.FinishedAtMs), uint64(f.KeptFromMs))
-	return appendString(appendString(dst, f.Tenant), f.Reason)
+	dst = appendString(appendString(dst, f.Tenant), f.Reason)
+	hasGroup := f.Group != fsm.Fingerprint{}
+	dst = appendBool(dst, hasGroup)
+	if hasGroup {
+		dst = append(dst, f.Group[:]...)
+	}
+	return dst
 }
 
 func (d *decoder) finished() fsm.Finished {
-	return fsm.Finished{
+	f := fsm.Finished{
 		Stage: fsm.Stage(d.Byte()), Failure: fsm.Failure(d.Byte()), Number: d.Uvarint(), Attempts: d.Uint32(), Next: d.messageID(),
 		CreatedAtMs: d.Int63(), StartedAtMs: d.Int63(), FinishedAtMs: d.Int63(), KeptFromMs: d.Int63(),
 		Tenant: d.String(fsm.MaxGroupBytes), Reason: d.String(fsm.MaxReasonBytes),
 	}
+	if d.Bool() {
+		f.Group = d.fingerprint()
+		if f.Group == (fsm.Fingerprint{}) {
+			d.Fail()
+		}
+	}
+	return f
 }
 
 func appendOutput(dst []byte, r *fsm.OutputRecord, files *numbered, version uint32) []byte {

@@ -16,7 +16,8 @@ func withResults(t testing.TB, m *fsm.Machine) *fsm.Machine {
 	f.apply(fsm.AdoptRules(fsm.Results, false))
 	f.apply(fsm.Command{Op: fsm.OpCreateSpool, Spool: "jobs"})
 	f.apply(fsm.Command{Op: fsm.OpCreateQueue, Spool: "jobs", Queue: "exports", Patch: fsm.FullPatch(fsm.Settings{ResultRetentionSeconds: 3600})})
-	ofTenant, _ := fsm.Envelope{}.WithTenant("acme")
+	inGroup, _ := fsm.NewEnvelope("monthly", nil)
+	ofTenant, _ := inGroup.WithTenant("acme")
 	for _, c := range []fsm.Command{
 		{Op: fsm.OpAck, HasResult: true, Payload: "31 rows"}, {Op: fsm.OpDiscard}, {Op: fsm.OpFail, Reason: "no such month"}, {Op: fsm.OpReport, Payload: "50%"},
 	} {

@@ -39,6 +39,9 @@ func (msg *message) soFar() kept {
 		Number: msg.number, Stage: fsm.StageWaiting, Tenant: msg.tenant(), Attempts: msg.retries,
 		CreatedAtMs: msg.createdAtMs, StartedAtMs: msg.firstReceivedAtMs, Reason: msg.reason,
 	}}
+	if msg.group != "" {
+		k.Group = fsm.FingerprintOf(fsm.GroupKey(msg.tenant(), msg.envelope.Group()))
+	}
 	if msg.state == fsm.StatePending {
 		k.Stage = fsm.StageRunning
 	}
@@ -74,7 +77,7 @@ func (q *queue) keepEnding(msg *message, e ending) {
 	case e.how == fsm.EndedAcked:
 		end(fsm.StageSucceeded, e.result)
 	case e.how == fsm.EndedMoved:
-		end(fsm.StageMoved, nil)
+		end(fsm.StageMoved, msg.progress)
 	case msg.state == fsm.StateFailed:
 	case e.how == fsm.EndedDiscarded:
 		end(fsm.StageCancelled, msg.progress)
@@ -96,9 +99,13 @@ func (m *Model) linkRedrive(msg *message, to fsm.MessageID) {
 		if q.number != o.ID.Queue || !q.keepsResults() {
 			continue
 		}
-		q.kept = slices.DeleteFunc(q.kept, func(k kept) bool { return k.Number == o.ID.Message })
-		q.kept = append(q.kept, kept{Finished: fsm.Finished{
-			Number: o.ID.Message, Stage: fsm.StageMoved, Next: to, Tenant: msg.tenant(), Attempts: o.Receives,
+		var progress *string
+		if i := slices.IndexFunc(q.kept, func(k kept) bool { return k.Number == o.ID.Message }); i >= 0 {
+			progress = q.kept[i].output
+			q.kept = slices.Delete(q.kept, i, i+1)
+		}
+		q.kept = append(q.kept, kept{output: progress, Finished: fsm.Finished{
+			Number: o.ID.Message, Stage: fsm.StageMoved, Next: to, Tenant: msg.tenant(), Group: msg.soFar().Group, Attempts: o.Receives,
 			CreatedAtMs: o.CreatedAtMs, StartedAtMs: o.FirstReceivedAtMs, FinishedAtMs: m.nowMs, KeptFromMs: m.nowMs,
 		}})
 	}
@@ -161,7 +168,8 @@ func (m *Model) queryFinished(query fsm.Query) fsm.QueryResult {
 	for _, k := range slices.SortedFunc(slices.Values(q.kept), byAge) {
 		isLater := query.AfterMessage == 0 || byAge(k, cursor) > 0
 		matches := cmp.Or(query.Tenant, k.Tenant) == k.Tenant && cmp.Or(query.Stage, k.Stage) == k.Stage
-		if isLater && matches {
+		isInGroup := query.Group == "" || k.Group == fsm.FingerprintOf(fsm.GroupKey(query.Tenant, query.Group))
+		if isLater && matches && isInGroup {
 			a.Finished = append(a.Finished, fsm.ListedFinished{Finished: k.Finished, ExpiresAtMs: m.keptUntilMs(q, k), OutputBytes: uint32(k.outputBytes())})
 		}
 	}
@@ -174,7 +182,13 @@ func (m *Model) Status(spool string, id fsm.MessageID) fsm.Status {
 	m.enter(spool)
 	s := m.statusAt(id)
 	for s.Stage == fsm.StageContinued || s.Stage == fsm.StageMoved {
+		earlier := s
 		s = m.statusAt(s.Next)
+		wasAckedOrIsGone := slices.Contains([]fsm.Stage{fsm.StageSucceeded, fsm.StageContinued, fsm.StageGone}, s.Stage)
+		if s.Code == fsm.CodeOK && !s.HasOutput && !wasAckedOrIsGone {
+			s.HasOutput = earlier.HasOutput
+			s.Output = earlier.Output
+		}
 	}
 	s.First = id
 	return s

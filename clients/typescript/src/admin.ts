@@ -251,12 +251,17 @@ export class Admin<P extends object> {
   /** Lists the finished messages that a queue keeps, newest first and without results. `limit` is 100 by default. */
   async listResults(
     queue: string,
-    options: CallOptions & { tenant?: string; state?: api.FinishedMessage["state"]; limit?: number } = {},
+    options: CallOptions & {
+      tenant?: string;
+      group?: string;
+      state?: api.FinishedMessage["state"];
+      limit?: number;
+    } = {},
   ): Promise<api.FinishedMessage[]> {
-    checkOptions(options, "tenant", "state", "limit", "signal");
-    const { tenant, state, limit = 100, signal } = options;
+    checkOptions(options, "tenant", "group", "state", "limit", "signal");
+    const { tenant, group, state, limit = 100, signal } = options;
     if ("tenant" in options) checkText("tenant", tenant); // An unset variable must not select every tenant.
-    return this.list(`${this.requests.queue(queue)}/results`, { tenant, state }, { signal }, limit);
+    return this.list(`${this.requests.queue(queue)}/results`, { tenant, group, state }, { signal }, limit);
   }
 
   /** Searches the spool for a message, follows it through its moves, and says how it ended. */

@@ -537,13 +537,14 @@ class Client:
         queue: str,
         *,
         tenant: str | None = None,
+        group: str | None = None,
         state: str | None = None,
         limit: int = 100,
         timeout: float | None = None,
     ) -> Steps[list[dict[str, Any]]]:
         """Lists up to `limit` finished messages, newest first, without their results."""
         end = _end(timeout)
-        query = {"tenant": tenant, "state": state, "limit": min(limit, MAX_PAGE)}
+        query = {"tenant": tenant, "group": group, "state": state, "limit": min(limit, MAX_PAGE)}
         items, after = yield from self._call(self._requests.results(queue, query), end)
         while after and len(items) < limit:
             page, after = yield from self._call(self._requests.results(queue, {**query, "after": after}), end)

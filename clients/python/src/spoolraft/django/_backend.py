@@ -46,17 +46,11 @@ OUTBOX_DEDUP_WINDOW = 3600  # outlasts most outages, after which a row whose sen
 LEASE = 60
 GROUP_BYTES = 48  # a task's id with its framing, rounded up
 MAX_PAYLOAD = 1 << 20  # the server's default
-LONGEST_WAIT = 24 * 3600  # after which a task's result can be found for less than KEEP_RESULTS
-LONGEST_DEDUP_WINDOW = 7 * 24 * 3600  # that the server accepts
-LONGEST_RETENTION = 365 * 24 * 3600  # likewise
+LONGEST_RETENTION = 365 * 24 * 3600  # that the server accepts
 ACK_FOR = 1.0  # less than the time that a cancelled handler gets to return
 DEAD_LETTERS_RETENTION = 30 * 24 * 3600  # only for a cluster in which every queue has a retention
 
 NOT_INSTALLED = "The outbox needs its table. Add 'spoolraft.django' to INSTALLED_APPS, and run migrate."
-SHORT_WINDOW = (
-    "queue %s: a result can be found only for %d seconds after its enqueue, which is less than KEEP_RESULTS. "
-    "That is the queue's dedupWindowSeconds, and a new queue would get %d."
-)
 
 # The lowest Django priority of each level from 1 to 9. Tasks without a priority get level 3, so that a negative
 # priority can put bulk work behind them.
@@ -169,7 +163,6 @@ class Backend(BaseTaskBackend):
         }
         if self.supports_get_result:
             settings["resultRetentionSeconds"] = self._result_retention
-            settings["dedupWindowSeconds"] = self._result_window
         for queue in sorted(self.queues):
             self._create_queue(queue, timeout, **settings)
 
@@ -177,13 +170,8 @@ class Backend(BaseTaskBackend):
     def _result_retention(self) -> int:
         return min(math.ceil(self._keep_results.total_seconds()), LONGEST_RETENTION)
 
-    @property
-    def _result_window(self) -> int:
-        """A result is found by its task's key, which must therefore outlast both the task's wait and its result."""
-        return min(LONGEST_WAIT + self._result_retention, LONGEST_DEDUP_WINDOW)
-
     def _keep_results_in(self, queue: str) -> None:
-        """Only raises the retention, because lowering that or changing the window would lose results."""
+        """Only raises the retention, because lowering it would lose results."""
         settings = self.client.get_queue(queue)["settings"]
         if settings.get("resultRetentionSeconds", 0) < self._result_retention:
             try:
@@ -193,8 +181,6 @@ class Backend(BaseTaskBackend):
                     f" KEEP_RESULTS needs resultRetentionSeconds={self._result_retention} on the queue {queue}."
                 )
                 raise
-        if (window := settings["dedupWindowSeconds"]) < self._result_retention:
-            warn(SHORT_WINDOW, queue, window, self._result_window)
 
     def _create_queue(self, queue: str, timeout: float | None, **settings: Any) -> Json | None:
         """Returns the queue's settings, or None if it existed."""

@@ -1,6 +1,6 @@
 """Finds what became of a task. Its record is the payload of its message, and later its progress or its result.
 
-A stored message is found by its group, and a finished one by its deduplication key. Both are the task's id.
+Both a stored and a finished message are found by their group, which is the task's id.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -9,7 +9,6 @@ from typing import Any, NamedTuple
 from .._client import Client
 from .._errors import Error, Permanent
 from .._messages import Delivery, Inspected, Json
-from .._status import DedupKey, Ref
 from ._api import Status
 from ._record import Record
 
@@ -36,8 +35,10 @@ def find_task(client: Client, queues: Sequence[str], task_id: str) -> tuple[Reco
         return record, Status.SUCCESSFUL if record.succeeded else unfinished
     failed = job or _read(client, DEAD_LETTERS, task_id)
     facts = job.listed if job else (failed and failed.message.moved_from) or {}
-    refs: list[Ref] = [facts["id"]] if "id" in facts else [DedupKey(queue, task_id) for queue in queues]
-    found = _recorded(client, refs, task_id) or (failed and Record.decode(failed.message))
+    ids = [id for queue in queues for id in _finished(client, queue, task_id)]
+    if job:
+        ids.append(job.message.id)
+    found = _recorded(client, ids, task_id) or (failed and Record.decode(failed.message))
     if not found:
         return None
     if found.succeeded:
@@ -52,26 +53,33 @@ def find_task(client: Client, queues: Sequence[str], task_id: str) -> tuple[Reco
 def latest_record(client: Client, message: Delivery) -> Record:
     """Returns the record of a message in a task's queue, with its earlier attempts."""
     record = Record.decode(message)
-    if recorded := _recorded(client, [message.id], record.id):
-        return recorded
-    if origin := message.moved_from:  # a redrive has removed the progress
-        record.worker_ids = ["unknown"] * (origin["retries"] + 1)
-        record.add_error(_unrecorded_failure(origin))
-    return record
+    origin = message.moved_from
+    earlier_ids = _finished(client, origin["queue"], record.id) if origin else []
+    return _recorded(client, [*earlier_ids, message.id], record.id) or record
 
 
-def _recorded(client: Client, refs: Iterable[Ref], task_id: str) -> Record | None:
+def _recorded(client: Client, ids: Iterable[str], task_id: str) -> Record | None:
     """Returns the latest record that a worker has stored. During an upgrade, old and new workers take turns."""
-    output = next(filter(None, (_output(client, ref) for ref in refs)), None)
-    records = [Record.parse(output.decode())] if output else []
+    outputs = (_output(client, id) for id in ids)
+    records = [Record.parse(output.decode()) for output in outputs if output]
     if not any(record.succeeded for record in records) and (old := _read(client, OLD_RESULTS, task_id)):
         records.append(Record.decode(old.message))
     return max(records, key=lambda record: (record.succeeded, len(record.worker_ids)), default=None)
 
 
-def _output(client: Client, ref: Ref) -> bytes | None:
+def _finished(client: Client, queue: str, task_id: str) -> list[str]:
+    """Returns the ids of a task's messages that have left a queue. A redrive or a repeated send adds one."""
     try:
-        status = client.status(ref)
+        return [listed["id"] for listed in client.list_results(queue, group=task_id)]
+    except Error as e:
+        if e.kind not in ("queue_not_found", "results_disabled"):
+            raise
+        return []
+
+
+def _output(client: Client, id: str) -> bytes | None:
+    try:
+        status = client.status(id)
     except Error as e:
         if e.kind not in ("message_not_found", "results_disabled"):
             raise

@@ -169,7 +169,7 @@ class BackendTest(SpoolTest):
         backend.create_queues()
         queue, dead = (self.spool.client.get_queue(name)["settings"] for name in ("default", "tasks-dead"))
         assert (queue["retentionSeconds"], dead["retentionSeconds"]) == (0, 0)
-        assert (queue["resultRetentionSeconds"], queue["dedupWindowSeconds"]) == (3600, 25 * 3600)
+        assert queue["resultRetentionSeconds"] == 3600
         with self.assertRaisesRegex(spoolraft.Refused, "queue_not_found"):
             self.spool.sent("tasks-results")
 
@@ -227,7 +227,7 @@ class BackendTest(SpoolTest):
         assert (refreshed(result).status, result.finished_at) == ("READY", None)
         self.drain()
         assert (refreshed(result).return_value, len(result.errors)) == (2, 1)
-        assert "OSError: down" in result.errors[0].traceback
+        assert "in fragile" in result.errors[0].traceback
 
     @configured(RETRIES=2)
     def test_retries_end_at_their_limit_or_at_a_permanent_error(self) -> None:
@@ -277,9 +277,8 @@ class BackendTest(SpoolTest):
         forbidden = mock.patch.object(spoolraft.Client, "update_queue", side_effect=spoolraft.Refused("No.", 403))
         with forbidden, self.assertRaisesRegex(CommandError, "resultRetentionSeconds=2592000 on the queue default"):
             self.work()
-        with self.logged("WARNING") as log:
-            backend.create_queues()
-        assert "only for 3600 seconds" in log[0]
+        backend.create_queues()
+        client.update_queue("default", dedupWindowSeconds=60)  # which forgets the task's key
         self.drain()
         with configured(KEEP_RESULTS=timedelta(seconds=1)):
             backend.create_queues()
@@ -593,7 +592,7 @@ class WorkTest(SpoolTest):
     def test_a_task_runs_under_its_former_name(self) -> None:
         backend.create_queues()
         record = {"id": "0" * 32, "task": "shop.tasks.former_echo", "args": [7], "kwargs": {}, "queue": "default"}
-        self.spool.client.send("default", record, dedup_key=record["id"])
+        self.spool.client.send("default", record, group=record["id"])
         self.drain()
         assert echo.get_result(record["id"]).return_value == 7
 

@@ -124,7 +124,7 @@ func (c *Client) SettleBatch(ctx context.Context, settles []Settle) ([]error, er
 func (c *Client) settleBatch(settles []Settle) batch {
 	return batch{
 		check:  func(i int) error { return settles[i].check() },
-		size:   func(int) int { return 0 },
+		size:   func(i int) int { return settles[i].size() },
 		effect: func(int) effect { return once },
 		group:  func(int) string { return "" },
 		call:   func(items []int) call { return c.settleBatchCall(settles, items) },
@@ -146,7 +146,7 @@ func (c *Client) settleBatchCall(settles []Settle, items []int) call {
 }
 
 func batchCall(path string, query url.Values, body []byte) call {
-	return call{effect: everyTime, method: http.MethodPost, path: path, query: query, header: http.Header{"Content-Type": {typeBatch + ";copies=1"}}, body: body}
+	return call{effect: everyTime, method: http.MethodPost, path: path, query: query, header: http.Header{"Content-Type": {typeBatch + ";copies=1;results=1"}}, body: body}
 }
 
 // batch describes items that are sent together. Its functions identify an item by its index.

@@ -52,6 +52,7 @@ const (
 	settleDelay = 1 << iota
 	settleReason
 	settleLeaseFor
+	settleResult
 )
 
 // Flags for the optional fields of a delivery with metadata.
@@ -73,9 +74,10 @@ const (
 	outcomeLeaseExpiresAt
 	outcomeError
 	outcomeCopies
+	outcomeResultToken
 )
 
-func appendText(b []byte, text string) []byte {
+func appendText[T string | []byte](b []byte, text T) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(text))), text...)
 }
 
@@ -161,7 +163,7 @@ func (s *Settle) hasOptions() bool {
 	hasBackoff := delayed && s.Op == OpNack // The plain encoding has room only for the delay of a release.
 	hasReason := s.Reason != ""
 	hasLeaseLength := s.LeaseFor > 0
-	return hasBackoff || hasReason || hasLeaseLength
+	return hasBackoff || hasReason || hasLeaseLength || s.Result != nil
 }
 
 func (s *Settle) append(b []byte) []byte {
@@ -187,6 +189,10 @@ func (s *Settle) appendWithOptions(b []byte) []byte {
 	if s.LeaseFor > 0 {
 		b[at] |= settleLeaseFor
 		b = binary.AppendUvarint(b, uint64(wholeSeconds(s.LeaseFor)))
+	}
+	if s.Result != nil {
+		b[at] |= settleResult
+		b = appendText(b, *s.Result)
 	}
 	return append(b, s.Lease...)
 }
@@ -277,6 +283,7 @@ func readBatch[T any](body []byte, sort byte, item func(*scan) T) (items []T, ok
 type itemOutcome struct {
 	status         int
 	id, handle     string
+	resultToken    string
 	copies         *int
 	leaseExpiresAt time.Time
 	leaseEnd       time.Time // by this process's clock
@@ -300,6 +307,9 @@ func readOutcome(s *scan) (o itemOutcome) {
 	}
 	if parts&outcomeCopies != 0 { // Only a success has it, so no error precedes it.
 		o.copies = new(int(s.number()))
+	}
+	if parts&outcomeResultToken != 0 {
+		o.resultToken = string(s.bytes())
 	}
 	failed := o.status < 200 || o.status > 299
 	if failed != (parts&outcomeError != 0) {

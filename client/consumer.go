@@ -55,7 +55,7 @@ type Consumer struct {
 	Queue  string
 
 	// Handle processes one message. Its result decides what the consumer does with the message:
-	//   - If it returns nil, the consumer acks the message.
+	//   - If it returns nil, the consumer acks the message. To store a result with the ack, see [WithResult].
 	//   - If it has settled the message itself, or returns [ErrSettled], the consumer leaves the message alone.
 	//     The consumer notices a settlement that uses the handler's context, and any ack by its own Client.
 	//   - If it returns the [DedupClaimed] error of its own [Client.AckAndSend] or [Client.AckAndPublish], the

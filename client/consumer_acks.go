@@ -5,14 +5,14 @@ package client
 
 // ack stores one ack, with retries.
 func (r *consumerRun) ack(l *keptLease) {
-	l.settle(Settle{Op: OpAck})
+	l.settle(l.ack())
 	r.slots.settled(1)
 }
 
 func acksOf(leases []*keptLease) []Settle {
 	acks := make([]Settle, len(leases))
 	for i, l := range leases {
-		acks[i] = Settle{Lease: l.delivery.Lease, Op: OpAck}
+		acks[i] = l.ack()
 	}
 	return acks
 }

@@ -78,6 +78,12 @@ const (
 	UnknownHeader        Kind = "unknown_header"
 	UpgradePending       Kind = "upgrade_pending"
 
+	// These kinds concern results.
+	MessageNotFound  Kind = "message_not_found"
+	ResultUnreadable Kind = "result_unreadable"
+	ResultsDisabled  Kind = "results_disabled"
+	ResultsKept      Kind = "results_kept"
+
 	// These kinds concern schedules.
 	ScheduleLimit    Kind = "schedule_limit"
 	ScheduleNotFound Kind = "schedule_not_found"

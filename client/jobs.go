@@ -10,7 +10,7 @@ import (
 
 // The actions that a [Job] can apply to its messages.
 const (
-	DiscardAll = "discard"
+	DiscardAll = "discard" // without a State or a ReasonFilter, it also removes the kept results
 	RecoverAll = "recover" // applies to failed messages or, with the State "delayed", runs the messages in a backoff now
 	MoveAll    = "move"
 )
@@ -98,7 +98,9 @@ func (c *Client) checkTenantOf(ctx context.Context, queue string, j Job) error {
 	}
 	q, err := c.QueueCounts(ctx, queue)
 	e, isRefusal := errors.AsType[*Error](err)
-	if mayNotRead := isRefusal && e.Status == http.StatusForbidden; mayNotRead || q.Stats.Tenants > 0 {
+	mayNotRead := isRefusal && e.Status == http.StatusForbidden
+	removesResults := j.State == "" && q.Stats.Results > 0 // The statistics do not count their tenants.
+	if mayNotRead || removesResults || q.Stats.Tenants > 0 {
 		return invalid(errors.New("a job without a Tenant needs AllTenants to discard the messages of every tenant"))
 	}
 	return err

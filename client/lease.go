@@ -29,6 +29,8 @@ type keptLease struct {
 
 	foundNoRoom atomic.Bool // whether the handler's ack-and-send was refused because the spool or a node is full
 
+	result atomic.Pointer[[]byte] // what the handler has returned, or nil
+
 	counts bool // whether its renewals make a last attempt count; [renewer.round] protects it
 
 	started  atomic.Pointer[time.Time] // when the handler started, or nil
@@ -65,7 +67,7 @@ func (c *Client) beginSettlement(ctx context.Context, lease string, op Op) (end 
 // settledLease returns the kept lease that a handler settles with an operation, or nil. Without the handler's context,
 // only an ack counts, because another goroutine may release or discard a message in order to stop its handler.
 func (c *Client) settledLease(ctx context.Context, lease string, op Op) *keptLease {
-	if l, ok := ctx.Value(leaseKey{}).(*keptLease); ok && l.delivery.Lease == lease && op != OpRenew {
+	if l, ok := ctx.Value(leaseKey{}).(*keptLease); ok && l.delivery.Lease == lease && op.endsLease() {
 		return l
 	}
 	if op != OpAck {
@@ -115,6 +117,8 @@ func (r *consumerRun) keepAll(deliveries []*Delivery) (leases []*keptLease) {
 
 func (r *consumerRun) keep(c *Client, d *Delivery) *keptLease {
 	l := &keptLease{run: r, delivery: d, client: c}
+	d.kept = l
+	d.client = r.Client // All handlers' reports can then share requests.
 	l.ctx, l.cancel = context.WithCancelCause(context.WithValue(r.working, leaseKey{}, l))
 	if inDoubt := !d.end.IsZero() && d.age >= time.Until(d.end); inDoubt {
 		l.confirmed = make(chan struct{}, 1)
@@ -199,9 +203,12 @@ func (l *keptLease) settle(s Settle) {
 	ctx, cancel := withGrace(l.ctx, settleGrace)
 	defer cancel()
 	s.Lease = l.delivery.Lease
-	err := l.trySettle(ctx, s)
+	err := l.trySettle(ctx, &s)
+	if s.Result != nil && mayYetSucceed(err, 1) {
+		l.run.reportLater(l.delivery, fmt.Errorf("the result is not stored yet, so the worker keeps the lease and repeats the ack: %w", err))
+	}
 	for tries := 1; mayYetSucceed(err, tries) && sleep(ctx, errorPause); tries++ {
-		err = l.trySettle(ctx, s)
+		err = l.trySettle(ctx, &s)
 	}
 	switch {
 	case err == nil:
@@ -215,8 +222,18 @@ func (l *keptLease) settle(s Settle) {
 	}
 }
 
-func (l *keptLease) trySettle(ctx context.Context, s Settle) error {
-	return l.client.settleShared(ctx, &l.run.settlements, s)
+// trySettle makes a settlement. It replaces an ack whose result can never be stored.
+func (l *keptLease) trySettle(ctx context.Context, s *Settle) error {
+	err := l.client.settleShared(ctx, &l.run.settlements, *s)
+	if s.Result == nil {
+		return err
+	}
+	other, isFinal := l.insteadOfResult(err)
+	if !isFinal {
+		return err
+	}
+	*s = other
+	return l.trySettle(ctx, s)
 }
 
 // mayYetSucceed reports whether a settlement that has failed so many times deserves another try.

@@ -170,6 +170,8 @@ type Stats struct {
 	Tenants           int64 `json:"tenants,omitempty"`        // tenants that have messages; messages without a tenant are not counted
 	ReplacedTotal     int64 `json:"replacedTotal,omitempty"`  // messages that coalescing replaced; DiscardedTotal includes them
 	UngroupedTotal    int64 `json:"ungroupedTotal,omitempty"` // messages that reached a coalescing queue without a group
+	Results           int64 `json:"results,omitempty"`        // finished messages whose statuses are kept
+	ResultBytes       int64 `json:"resultBytes,omitempty"`    // the size of the kept results and progress
 }
 
 // SpoolStats is the result of [Client.Stats]. QueueCount and Stats cover all queues of the

@@ -28,7 +28,15 @@ type Delivery struct {
 	FirstID        string    `json:",omitempty"`
 	FirstCreatedAt time.Time `json:",omitzero"`
 
+	// MaxResultBytes is the size limit of a result or a progress report. It is 0 if the queue keeps no results.
+	MaxResultBytes int `json:",omitempty"`
+	// OnReport, if set, is called with the encoded progress of each [Delivery.Report]. It is for tests that build their
+	// own deliveries, whose reports go nowhere else.
+	OnReport func(progress []byte) `json:"-"`
+
 	stableID string
+	client   *Client    // stores the reports
+	kept     *keptLease // takes the result; nil outside a [Consumer] or a [TestSpool]
 
 	// Only a [Consumer] sets the following fields.
 	end          time.Time     // when the lease expires, by this process's clock; zero if it never does
@@ -125,7 +133,10 @@ func (c *Client) receive(ctx context.Context, k call) (deliveries []*Delivery, a
 	if a, err = c.do(ctx, k); err != nil {
 		return nil, nil, err
 	}
+	maxResultBytes := a.maxResultBytes()
 	for _, d := range deliveries {
+		d.client = c
+		d.MaxResultBytes = maxResultBytes
 		if r, ok := a.renewed[d.Lease]; ok {
 			d.LeaseExpiresAt = r.expiresAt
 		}
@@ -292,6 +303,12 @@ func (a *response) deliveries() (deliveries []*Delivery, ok bool) {
 	}
 	deliveries, ok = readDeliveries(a.body)
 	return deliveries, ok || a.status == http.StatusNoContent
+}
+
+// maxResultBytes returns 0 if the queue of a receive keeps no results.
+func (a *response) maxResultBytes() int {
+	limit, _ := strconv.Atoi(a.header.Get(headerMaxResult))
+	return limit
 }
 
 // instant returns the time in a header, or zero if the header is missing.

@@ -24,6 +24,8 @@ import (
 // examples share the node, and each uses its own queues.
 var address string
 
+var sharedNode *node
+
 func TestMain(m *testing.M) {
 	dir, err := os.MkdirTemp("", "spoolraft-client-")
 	if err != nil {
@@ -33,7 +35,8 @@ func TestMain(m *testing.M) {
 	if err != nil {
 		panic(err)
 	}
-	address = nodes[0].URL
+	sharedNode = nodes[0]
+	address = sharedNode.URL
 	code := m.Run()
 	nodes[0].stop()
 	os.RemoveAll(dir)

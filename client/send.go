@@ -46,6 +46,9 @@ const (
 	headerCopies     = "Spooler-Copies"
 	headerWarning    = "Spooler-Warning"
 
+	headerResultToken = "Spoolraft-Result-Token"
+	headerMaxResult   = "Spoolraft-Max-Result-Bytes"
+
 	headerStableID     = "Spooler-Stable-Id"
 	headerFirstID      = "Spooler-First-Id"
 	headerFirstCreated = "Spooler-First-Created-At"
@@ -158,6 +161,10 @@ type Sent struct {
 
 	// Copies is the number of queues that a publish reached, which may be 0. It is nil if the message was stored earlier.
 	Copies *int
+
+	// ResultToken lets an API key that cannot read payloads wait for this message. Only such a key gets one, and only
+	// from a queue that keeps results. [Sent.Ref] uses it.
+	ResultToken string `json:",omitempty"`
 }
 
 // Send stores a message once. It retries until the outcome is known or [Config.RetryFor] has passed. If a proxy
@@ -282,6 +289,7 @@ func (m *Message) sent(a *response, err error) (Sent, error) {
 		return Sent{}, err
 	}
 	sent := Sent{ID: a.header.Get(headerID), Duplicate: m.isDuplicate(a.status), Handle: a.header.Get(headerHandle), Attempts: a.attempts}
+	sent.ResultToken = a.header.Get(headerResultToken)
 	if copies, err := strconv.Atoi(a.header.Get(headerCopies)); err == nil {
 		sent.Copies = &copies
 	}
@@ -290,7 +298,7 @@ func (m *Message) sent(a *response, err error) (Sent, error) {
 
 // sentIn returns the result of a message that a batch has stored.
 func (m *Message) sentIn(o itemOutcome) Sent {
-	return Sent{ID: o.id, Duplicate: m.isDuplicate(o.status), Handle: o.handle, Copies: o.copies, Attempts: o.attempts}
+	return Sent{ID: o.id, Duplicate: m.isDuplicate(o.status), Handle: o.handle, Copies: o.copies, Attempts: o.attempts, ResultToken: o.resultToken}
 }
 
 func setDelay(h http.Header, delay time.Duration) {

@@ -24,14 +24,19 @@ const (
 	OpDiscard
 	OpRenew
 	OpPostpone
+	opProgress
 )
 
 var opRoutes = map[Op]string{
 	OpAck: "ack", OpNack: "nack", OpRelease: "release", OpFail: "fail", OpDiscard: "discard", OpRenew: "renew", OpPostpone: "postpone",
+	opProgress: "progress",
 }
 
 // returnsMessage reports whether the operation puts a message back without counting a retry.
 func (op Op) returnsMessage() bool { return op == OpRelease || op == OpPostpone }
+
+// endsLease reports whether the operation settles its message.
+func (op Op) endsLease() bool { return op != OpRenew && op != opProgress }
 
 // Settle is an operation on a lease with its options, for [Client.Settle] and
 // [Client.SettleBatch]. Durations are rounded up to whole seconds. An option that the
@@ -54,6 +59,8 @@ type Settle struct {
 	// KeepPlace puts the message of an OpRelease without a delay back where it was, instead of behind the backlog,
 	// unless its queue has tenants. It applies to all releases of a batch.
 	KeepPlace bool
+	// Result, if not nil, is stored with an OpAck. It is a pointer so that a Settle is comparable.
+	Result *[]byte
 
 	guards bool // whether an OpRenew leaves a last attempt uncounted; it applies to all renewals of a batch
 }
@@ -99,10 +106,27 @@ func (s *Settle) check() error {
 		return fmt.Errorf("KeepPlace applies only to release, not to %s", route)
 	case s.LeaseFor != 0 && s.Op != OpRenew:
 		return fmt.Errorf("a lease length applies only to renew, not to %s", route)
+	case s.Result != nil && s.Op != OpAck && s.Op != opProgress:
+		return fmt.Errorf("a result applies only to ack, not to %s", route)
 	case s.LeaseFor < 0:
 		return errNegativeLease
 	}
 	return nil
+}
+
+func (s Settle) size() int {
+	if s.Result == nil {
+		return 0
+	}
+	return len(*s.Result)
+}
+
+// clone returns a copy that stays unchanged while a shared request carries it.
+func (s Settle) clone() Settle {
+	if s.Result != nil {
+		s.Result = new(append([]byte{}, *s.Result...))
+	}
+	return s
 }
 
 func (s *Settle) delaySeconds() (seconds int64, given bool) {
@@ -159,7 +183,7 @@ func (c *Client) Settle(ctx context.Context, s Settle) error {
 	end := c.beginSettlement(ctx, s.Lease, s.Op)
 	var err error
 	if s.Op != OpRenew && c.mayShare(ctx) {
-		err = c.settleShared(ctx, &c.shared.settlements, s)
+		err = c.settleShared(ctx, &c.shared.settlements, s.clone())
 	} else {
 		_, err = c.do(ctx, c.settleCall(s))
 	}
@@ -171,10 +195,13 @@ func (c *Client) Settle(ctx context.Context, s Settle) error {
 func (c *Client) settleShared(ctx context.Context, with *sharer[Settle], s Settle) error {
 	p := c.newAttemptSchedule()
 	lane := ""
-	if s.KeepPlace { // It applies to a whole request.
+	switch {
+	case s.KeepPlace: // It applies to a whole request.
 		lane = preferPlace
+	case s.Op == opProgress: // Reports must not take the turns of settlements.
+		lane = opRoutes[opProgress]
 	}
-	shared := with.share(ctx, c, operation[Settle]{lane: lane, item: s, batch: c.settleBatch})
+	shared := with.share(ctx, c, operation[Settle]{lane: lane, item: s, size: s.size(), batch: c.settleBatch})
 	if shared.succeeded() {
 		return nil
 	}
@@ -183,7 +210,15 @@ func (c *Client) settleShared(ctx context.Context, with *sharer[Settle], s Settl
 }
 
 func (c *Client) settleCall(s Settle) call {
-	k := c.tokenCall(opRoutes[s.Op], headerLease, s.Lease)
+	route := opRoutes[s.Op]
+	if s.Op == OpAck && s.Result != nil {
+		route = "ack-with-result"
+	}
+	k := c.tokenCall(route, headerLease, s.Lease)
+	if s.Result != nil {
+		k.header.Set("Content-Type", typePayload)
+		k.body = *s.Result
+	}
 	setLeaseFor(k.query, s.LeaseFor)
 	if seconds, given := s.delaySeconds(); given {
 		k.header.Set(headerDelay, strconv.FormatInt(seconds, 10))
@@ -192,7 +227,7 @@ func (c *Client) settleCall(s Settle) call {
 		k.header.Set(headerReason, url.PathEscape(truncateReason(s.Reason)))
 	}
 	k.preferFor(s)
-	if s.Op != OpRenew {
+	if s.Op.endsLease() {
 		k = c.repeatable(k)
 	}
 	return k

@@ -22,11 +22,12 @@ type sharer[T any] struct {
 	lanes map[string]*lane[T] // only those with a request
 }
 
-// sharers has a client's sharer for each kind of write.
+// sharers has a client's sharer for each kind of write, and that for its waits.
 type sharers struct {
 	sends       sharer[Message] // and publishes
 	ackAndSends sharer[ackAndSend]
 	settlements sharer[Settle]
+	waits       waitSharer
 }
 
 // mayShare reports whether a call may share a request. A transport of the user's may read the caller's context, for

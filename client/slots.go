@@ -48,6 +48,7 @@ type slots struct {
 	surplus    int // how many messages last came ahead; as many may await their acks during the next receive
 
 	acks      []*keptLease // the finished messages whose acks have not left
+	ackBytes  int          // of their results
 	acksSince time.Time    // when the first of them finished
 	acksDue   *time.Timer  // ends their wait
 	acking    int          // the requests in flight that carry acks
@@ -112,6 +113,7 @@ func (s *slots) awaitDemand(ctx context.Context) demand {
 func (s *slots) takeAcks() []*keptLease {
 	acks := s.acks
 	s.acks = nil
+	s.ackBytes = 0
 	if len(acks) > 0 {
 		s.acking++
 	}
@@ -236,7 +238,7 @@ func (s *slots) finish(took time.Duration, ack *keptLease) (taken bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.idle++
-	taken = ack != nil && !s.closed && len(s.acks) < maxBatchItems
+	taken = ack != nil && !s.closed && s.hasRoomFor(ack)
 	if taken {
 		s.addAck(ack)
 	}
@@ -254,9 +256,15 @@ func (s *slots) finish(took time.Duration, ack *keptLease) (taken bool) {
 // because a commit costs as much as dozens of quick jobs. The caller holds the lock.
 func (s *slots) gathersAcks() bool { return s.hasWaiting || s.acking >= laneTurns }
 
+// hasRoomFor reports whether an ack fits into one request with those that wait. The caller holds the lock.
+func (s *slots) hasRoomFor(l *keptLease) bool {
+	return len(s.acks) < maxBatchItems && s.ackBytes+l.resultBytes() <= maxSharedBytes
+}
+
 // addAck queues an ack. The caller holds the lock.
 func (s *slots) addAck(l *keptLease) {
 	s.acks = append(s.acks, l)
+	s.ackBytes += l.resultBytes()
 	if len(s.acks) > 1 {
 		return
 	}

@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"maps"
+	"sync/atomic"
 	"time"
 )
 
@@ -110,7 +111,9 @@ type DrainOptions struct {
 // Attempt is one call of a handler by a [TestSpool].
 type Attempt struct {
 	Delivery *Delivery
-	Err      error // nil if the call succeeded
+	Err      error  // nil if the call succeeded
+	Result   string // what a handler from [WithResult] returned, encoded; empty unless the queue keeps results
+	Progress string // the call's last [Delivery.Report], encoded
 }
 
 // Drain calls a handler in this goroutine until the queue has nothing to deliver, and returns the calls. The
@@ -134,6 +137,10 @@ func (s *TestSpool) DrainWith(queue string, handle func(context.Context, *Delive
 		call := func() error {
 			own := *d
 			own.Payload, own.Attributes = bytes.Clone(d.Payload), maps.Clone(d.Attributes)
+			own.kept = lease
+			var progress atomic.Value
+			own.OnReport = func(report []byte) { progress.Store(string(report)) }
+			lease.result.Store(nil)
 			err := handle(context.WithValue(s.t.Context(), leaseKey{}, lease), &own)
 			if errors.Is(err, ErrSettled) || settled && errors.Is(err, StaleToken) {
 				settled, err = true, nil
@@ -141,7 +148,8 @@ func (s *TestSpool) DrainWith(queue string, handle func(context.Context, *Delive
 				err = nil
 			}
 			settled = settled || lease.settledByHandler()
-			attempts = append(attempts, Attempt{d, err})
+			lastReport, _ := progress.Load().(string)
+			attempts = append(attempts, Attempt{Delivery: d, Err: err, Result: string(*orEmpty(lease.result.Load())), Progress: lastReport})
 			return err
 		}
 		err := call()
@@ -157,7 +165,7 @@ func (s *TestSpool) DrainWith(queue string, handle func(context.Context, *Delive
 			latest[d.ID] = nil
 			s.must(s.Client.Postpone(s.t.Context(), d.Lease, later.delay, failureReason(err)))
 		default:
-			s.settle(d, err)
+			s.settle(lease, err)
 		}
 	}
 	for _, a := range attempts {
@@ -223,13 +231,13 @@ func (s *TestSpool) receive(queue string) *Delivery {
 	}
 }
 
-func (s *TestSpool) settle(d *Delivery, result error) {
+func (s *TestSpool) settle(l *keptLease, failure error) {
 	s.t.Helper()
-	settle := Settle{Lease: d.Lease, Op: OpAck}
-	if _, permanent := errors.AsType[permanentError](result); permanent {
-		settle.Op, settle.Reason = OpFail, failureReason(result)
-	} else if result != nil {
-		settle.Op, settle.Reason, settle.Backoff = OpNack, failureReason(result), new(time.Duration)
+	settle := l.ack()
+	if _, permanent := errors.AsType[permanentError](failure); permanent {
+		settle = Settle{Lease: settle.Lease, Op: OpFail, Reason: failureReason(failure)}
+	} else if failure != nil {
+		settle = Settle{Lease: settle.Lease, Op: OpNack, Reason: failureReason(failure), Backoff: new(time.Duration)}
 	}
 	s.must(s.Client.Settle(s.t.Context(), settle))
 }

@@ -33,6 +33,7 @@ func TestGoFixture(t *testing.T) {
 	t.Setenv("SPOOLRAFT_BINARY", parts.Build(t))
 	t.Run("dead-letters", drainDeadLetters)
 	t.Run("later", seeAndRunLater)
+	t.Run("results", drainResults)
 	for name, c := range map[string]struct {
 		payload, fatal         string
 		settings               client.Settings
@@ -109,6 +110,22 @@ func drainDeadLetters(t *testing.T) {
 	attempts := spool.DrainWith("q", decode, client.DrainOptions{AllowFailures: true})
 	if dead := spool.Sent("dead"); len(attempts) != 10 || len(dead) != 10 {
 		t.Errorf("%d attempts left %d dead letters", len(attempts), len(dead))
+	}
+}
+
+func drainResults(t *testing.T) {
+	spool := client.NewTestSpool(t)
+	_, err := spool.Client.CreateQueue(t.Context(), "q", client.Settings{ResultRetentionSeconds: new(60)})
+	must(t, err)
+	sent, err := spool.Client.Send(t.Context(), "q", client.Message{})
+	must(t, err)
+	attempts := spool.Drain("q", client.WithResult(func(ctx context.Context, d *client.Delivery) ([]int, error) {
+		return []int{1, 2}, d.Report(ctx, "half")
+	}))
+	status, err := spool.Client.Wait(t.Context(), sent.Ref())
+	must(t, err)
+	if stored, _ := status.Text(); stored != "[1,2]" || attempts[0].Result != stored || attempts[0].Progress != "half" {
+		t.Errorf("the attempts %+v stored %q", attempts, stored)
 	}
 }
 

@@ -170,4 +170,6 @@ type SentJSON struct {
 	Handle    string `json:"handle,omitempty"`
 	Attempts  int    `json:"attempts"`
 	Copies    *int   `json:"copies,omitempty"`
+
+	ResultToken string `json:"resultToken,omitempty"`
 }

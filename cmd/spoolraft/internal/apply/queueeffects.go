@@ -26,6 +26,7 @@ var settingEffects = []struct {
 		return windowEffect("send", int(have.DedupWindowSeconds), int(want.DedupWindowSeconds))
 	}},
 	{fsm.FieldRetention, retentionEffect},
+	{fsm.FieldResultRetention, resultsEffect},
 	{fsm.FieldRecvRateLimit, rateEffect},
 	{fsm.FieldTenantConcurrency, tenantEffect},
 	{fsm.FieldPaused, func(_, _ fsm.Settings) string { return pauseEffect }},
@@ -55,6 +56,9 @@ func (p *planner) effectsOfUpdate(name string, have, want fsm.Settings) (effects
 func (p *planner) withinQuota(s fsm.Settings) fsm.Settings {
 	if quota := uint32(p.spool.MaxRetentionSeconds); loss.IsShorter(quota, s.RetentionSeconds) {
 		s.RetentionSeconds = quota
+	}
+	if quota := uint32(p.spool.MaxRetentionSeconds); quota > 0 {
+		s.ResultRetentionSeconds = min(s.ResultRetentionSeconds, quota)
 	}
 	return s
 }
@@ -160,6 +164,16 @@ func retentionEffect(have, want fsm.Settings) string {
 		return fmt.Sprintf("consumers have only %s to ack a message before it expires", span(want.RetentionSeconds))
 	}
 	return fmt.Sprintf("consumers get messages that have waited for up to %s, and those count toward the spool's quotas meanwhile", span(want.RetentionSeconds))
+}
+
+func resultsEffect(have, want fsm.Settings) string {
+	switch {
+	case want.ResultRetentionSeconds == 0:
+		return "waits and progress reports get results_disabled, and workers no longer store results"
+	case have.ResultRetentionSeconds == 0:
+		return fmt.Sprintf("finished messages and their results count toward the spool's quotas for %s, and spoolraft work stores its commands' output instead of printing it", span(want.ResultRetentionSeconds))
+	}
+	return fmt.Sprintf("senders can read a result for %s after its message has finished", span(want.ResultRetentionSeconds))
 }
 
 func rateEffect(_, want fsm.Settings) string {

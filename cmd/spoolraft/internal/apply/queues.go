@@ -38,7 +38,7 @@ func (p *planner) createQueues(files []*queuefile.File) {
 		p.reject(f, "deadLetterQueue", "new queues cannot be each other's dead-letter queues: apply the files without this line first")
 	}
 	for _, f := range ordered {
-		p.checkRetention(f)
+		p.checkRetentions(f, fsm.Settings{})
 		want := withDefaults(f.Settings)
 		set := differing(withDefaults(fsm.Patch{}), want)
 		p.put(false, Step{
@@ -63,8 +63,8 @@ func (p *planner) updateQueue(f *queuefile.File, q client.QueueCounts) {
 		p.reject(f, "", "the queue is being deleted: remove its file, or wait until the queue is gone")
 	case want.Coalesce != have.Coalesce:
 		p.reject(f, "coalesce", "coalesce cannot change after a queue is created: restore the setting, or use a queue with another name")
-	case want.RetentionSeconds != have.RetentionSeconds:
-		p.checkRetention(f)
+	default:
+		p.checkRetentions(f, have)
 	}
 	if have.Paused && !f.Settings.To.Paused {
 		p.warn("the queue %s stays paused until you run spoolraft queue resume", f.Name)
@@ -81,14 +81,16 @@ func (p *planner) updateQueue(f *queuefile.File, q client.QueueCounts) {
 	})
 }
 
-func (p *planner) exceedsRetentionQuota(s fsm.Settings) bool {
-	return p.spool.MaxRetentionSeconds > 0 && int(s.RetentionSeconds) > p.spool.MaxRetentionSeconds
-}
-
-func (p *planner) checkRetention(f *queuefile.File) {
-	if p.exceedsRetentionQuota(f.Settings.To) {
-		p.reject(f, "retentionSeconds", "the spool allows a retention of at most %d seconds: lower the setting, or raise the quota", p.spool.MaxRetentionSeconds)
+// checkRetentions rejects a retention beyond the spool's quota, unless the queue has it already.
+func (p *planner) checkRetentions(f *queuefile.File, have fsm.Settings) {
+	quota := p.spool.MaxRetentionSeconds
+	check := func(setting string, have, want uint32) {
+		if quota > 0 && int(want) > quota && want != have {
+			p.reject(f, setting, "the spool allows a retention of at most %d seconds: lower the setting, or raise the quota", quota)
+		}
 	}
+	check("retentionSeconds", have.RetentionSeconds, f.Settings.To.RetentionSeconds)
+	check("resultRetentionSeconds", have.ResultRetentionSeconds, f.Settings.To.ResultRetentionSeconds)
 }
 
 func (p *planner) pruneQueues() {

@@ -44,6 +44,8 @@ func TestApplyStatesTheEffectOfEverySetting(t *testing.T) {
 		{"q:fifo", "dedupWindowSeconds: 5", "", "every send of an SQS client is rejected", "repeated within 5s"},
 		{"q", "", "retentionSeconds: 60", "only 1m to ack", "no longer expire"},
 		{"q", "retentionSeconds: 120", "retentionSeconds: 60", "only 1m to ack", "waited for up to 2m"},
+		{"q", "", "resultRetentionSeconds: 60", "quotas for 1m", "no longer store results"},
+		{"q", "resultRetentionSeconds: 120", "resultRetentionSeconds: 60", "a result for 1m", "a result for 2m"},
 		{"q", "", "recvRateLimit: {intervalMicros: 500000, burst: 3}", "every 500ms after a burst of 3", "as fast as"},
 		{"q", "", "tenantConcurrency: 1", "without a tenant count as one tenant", "occupy every consumer"},
 		{"q", "", "paused: true", "consumers get nothing", "stays paused"},

@@ -66,7 +66,8 @@ func generateFiles(r *rand.Rand) queueFiles {
 		name := fmt.Sprint("q", i)
 		files[name] = maybe("maxRetries: 0", "maxRetries: 10") + maybe("leaseTimeoutSeconds: 0") + maybe("dedupWindowSeconds: 5", "dedupWindowSeconds: 9") +
 			maybe("retentionSeconds: 60", "retentionSeconds: 999999") + maybe("recvRateLimit: {intervalMicros: 5, burst: 2}", "recvRateLimit: null") +
-			maybe("retryBackoff: {initialSeconds: 1, maxSeconds: 2}") + maybe("unlimitedRetries: true") + maybe("tenantConcurrency: 2")
+			maybe("retryBackoff: {initialSeconds: 1, maxSeconds: 2}") + maybe("unlimitedRetries: true") + maybe("tenantConcurrency: 2") +
+			maybe("resultRetentionSeconds: 60")
 		if len(queues) > 0 {
 			files[name] += maybe(maybe("deadLetterExpired: true") + "deadLetterQueue: " + oneOf(queues...))
 		}

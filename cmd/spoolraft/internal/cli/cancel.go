@@ -1,6 +1,9 @@
 package cli
 
 import (
+	"errors"
+	"fmt"
+	"net/http"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -16,25 +19,32 @@ func cancelCommand() *cobra.Command {
 		tenant, group string
 	)
 	c := &cobra.Command{
-		Use:   "cancel QUEUE --group GROUP [--tenant TENANT]",
-		Short: "Discard the messages of a group that are not leased",
-		Long: `Discard the messages of a group that are not leased, including delayed and failed ones.
+		Use:   "cancel (ID | QUEUE --group GROUP [--tenant TENANT])",
+		Short: "Cancel a message by its ID, or the messages of a group that are not leased",
+		Long: `Cancel a message that waits or runs, and print its status. The ID may also be a stable ID or a
+result token. A message that has ended in another way stays as it is, and the command then fails.
+
+With --group, discard the group's messages that are not leased, including delayed and failed ones.
 The command lists the group once and retries lost responses itself, so it never removes a
 later send. Running it again is a new cancellation.
 
 It prints the messages that it cancelled, those that are running, and those that changed
 meanwhile. Use "spoolraft find --trail" to learn what became of a changed one.`,
 		GroupID: groupMessages,
-		Example: `  spoolraft cancel reminders --group user-7
+		Example: `  spoolraft cancel 7-1
+  spoolraft cancel reminders --group user-7
   spoolraft cancel invoices --group invoice-42 --tenant acme`,
 		Args: cobra.ExactArgs(1),
 	}
-	c.Flags().StringVar(&group, "group", "", "group whose messages are discarded (required)")
+	c.Flags().StringVar(&group, "group", "", "group whose messages are discarded")
 	c.Flags().StringVar(&tenant, "tenant", "", "tenant whose group it is (default: the messages without a tenant)")
 	c.PreRun = func(c *cobra.Command, _ []string) { r.retry(repeatFor, c.ErrOrStderr()) }
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
-		if group == "" {
-			return exit.Usagef("specify the group with --group; to discard one message, use spoolraft discard")
+		switch {
+		case group == "" && tenant != "":
+			return exit.Usagef("--tenant needs --group")
+		case group == "":
+			return r.cancelMessage(c, api, args[0])
 		}
 		result, err := api.CancelTenantGroup(c.Context(), args[0], tenant, group)
 		if err != nil {
@@ -47,6 +57,25 @@ meanwhile. Use "spoolraft find --trail" to learn what became of a changed one.`,
 			{"Cancelled", idList(result.Cancelled)}, {"Running", idList(result.Running)}, {"Changed", idList(result.Changed)},
 		})
 	})
+}
+
+func (r *remote) cancelMessage(c *cobra.Command, api *client.Client, id string) error {
+	status, err := api.CancelMessage(c.Context(), client.Ref{ID: id})
+	if e, ok := errors.AsType[*client.Error](err); ok && e.Status == http.StatusBadRequest {
+		return exit.Usagef("%q is not a message ID such as 7-1, a stable ID or a result token; to cancel a group of that queue, add --group", id)
+	}
+	if err != nil {
+		return advise(err, "The message may be cancelled. It is safe to repeat the command.")
+	}
+	if r.json {
+		err = r.printResponse(c, nil)
+	} else {
+		err = table(c.OutOrStdout(), messageStatusRows(status))
+	}
+	if err == nil && status.State != client.StateCancelled {
+		return exit.Failure{Err: fmt.Errorf("nothing was cancelled, because message %s had already ended: its state is %s", status.ID, status.State)}
+	}
+	return err
 }
 
 func idList(ids []string) string { return term.OrDash(strings.Join(ids, " ")) }

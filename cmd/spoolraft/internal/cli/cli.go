@@ -21,7 +21,8 @@ const exitCodesHelp = `Exit codes:
   3  no message was available
   4  rejected by the server: nothing changed
   5  unknown or partial outcome: something may have changed
-  6  serve only: the node was removed from the cluster, or its data directory was retired`
+  6  serve only: the node was removed from the cluster, or its data directory was retired
+  7  send --wait and find --wait only: the message ended without success`
 
 // errNothing means that no message was available.
 var errNothing = errors.New("nothing received")

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,6 +26,7 @@ func findCommand() *cobra.Command {
 		r            remote
 		sent         client.Message
 		wide, follow bool
+		wait         waitFlags
 	)
 	c := &cobra.Command{
 		Use:   "find ID | --dedup-key KEY",
@@ -34,17 +36,29 @@ window has not ended. Without --json, the command fails if it has no message to 
 
 With --trail, it also accepts the ID or key of a publish and the key of a channel, and lists each
 queue that a message has been in. If the message has left one, a timeline on standard error says
-how and when.`,
+how and when.
+
+If the queue keeps results and the API key may read payloads, the message's status follows, also
+after it has ended. With --json, that is in the field statuses.
+
+` + waitHelp + `
+It also takes a result token as the ID.`,
 		GroupID: groupMessages,
 		Example: `  spoolraft find 7-1
-  spoolraft find --dedup-key order-1 --trail`,
+  spoolraft find --dedup-key order-1 --trail
+  spoolraft find 7-1 --wait --wait-timeout 5m`,
 		Args: cobra.MaximumNArgs(1),
 	}
 	c.Flags().StringVar(&sent.Key, "dedup-key", "", "deduplication key that the message was sent with")
 	c.Flags().StringVar(&sent.KeyHash, "dedup-hash", "", "deduplication key given as a hash: the first 16 bytes of its SHA-256, in hex")
 	c.Flags().BoolVar(&wide, "wide", false, wideReasonUsage)
 	c.Flags().BoolVar(&follow, "trail", false, "follow moves and publishes, and say how the message ended")
-	c.PreRunE = func(c *cobra.Command, _ []string) error { return checkKey(c, &sent) }
+	wait.add(c)
+	c.MarkFlagsMutuallyExclusive("wait", "trail")
+	c.PreRunE = func(c *cobra.Command, _ []string) error {
+		r.failIfUnreachable = wait.on
+		return cmp.Or(checkKey(c, &sent), wait.check())
+	}
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		if (len(args) == 1) == (sent.Key+sent.KeyHash != "") {
 			return exit.Usagef("specify either a message ID or --dedup-key")
@@ -54,18 +68,51 @@ how and when.`,
 		if len(args) == 1 {
 			lookup.ID = args[0]
 		}
+		if wait.on {
+			id, err := onlyID(c.Context(), api, lookup)
+			if err != nil {
+				return err
+			}
+			return wait.printResult(c, &r, api, id)
+		}
 		trail, err := search(c.Context(), api, lookup, follow)
 		if len(args) == 1 && !messageIDPattern.MatchString(args[0]) {
 			err = reword(err, http.StatusBadRequest, "", fmt.Sprintf("%q is not a message ID such as 7-1, or an SQS MessageId. To search by deduplication key, run: spoolraft find --dedup-key %[1]q", args[0]))
 		}
-		switch {
-		case err != nil || r.json:
-			return r.printResponse(c, err)
-		case follow:
-			return printTrail(c, lookup, trail, wide)
+		if err != nil {
+			return err
 		}
-		return printFound(c, trail.Items, wide)
+		response := r.answer.body.Load().Bytes()
+		kept := r.keptStatuses(c.Context(), api, lookup, trail.Items)
+		switch {
+		case r.json:
+			return term.PrintJSON(c.OutOrStdout(), withStatuses(response, kept))
+		case len(trail.Items) == 0 && len(kept) > 0:
+			return printStatuses(c.OutOrStdout(), kept, false)
+		case follow:
+			err = printTrail(c, lookup, trail, wide)
+		default:
+			err = printFound(c, trail.Items, wide, len(kept) > 0)
+		}
+		return cmp.Or(err, printStatuses(c.OutOrStdout(), kept, true))
 	})
+}
+
+// onlyID returns the id of the one message that a lookup names.
+func onlyID(ctx context.Context, api *client.Client, l client.Lookup) (string, error) {
+	if l.ID != "" {
+		return l.ID, nil
+	}
+	trail, err := search(ctx, api, l, false)
+	switch {
+	case err != nil:
+		return "", err
+	case len(trail.Items) == 0:
+		return "", exit.Failure{Err: errors.New(noSuchMessage)}
+	case len(trail.Items) > 1:
+		return "", exit.Failure{Err: fmt.Errorf("%d queues have a message with this key. List them without --wait, and wait for one by its ID", len(trail.Items))}
+	}
+	return trail.Items[0].ID, nil
 }
 
 // search follows moves and publishes only on request, because scripts act on every result.
@@ -88,14 +135,14 @@ const (
 	channelLimits = ". It finds a channel's key only if the channel still exists, has a single step, which enqueues or publishes, and uses the replicated store"
 )
 
-func printFound(c *cobra.Command, found []client.Found, wide bool) error {
+func printFound(c *cobra.Command, found []client.Found, wide, hasStatus bool) error {
 	if len(found) == 0 {
 		return exit.Failure{Err: errors.New(noSuchMessage + ". To search for publishes, moved messages and the keys of channels too, add --trail")}
 	}
 	if err := table(c.OutOrStdout(), foundRows(found, wide)); err != nil {
 		return err
 	}
-	if slices.ContainsFunc(found, isGone) {
+	if slices.ContainsFunc(found, isGone) && !hasStatus {
 		term.Notef(c.ErrOrStderr(), "to learn what became of a message that is gone, add --trail")
 	}
 	return nil

@@ -30,10 +30,13 @@ of its messages, or that its outcome could not be read.`
 func queuePurgeCommand() *cobra.Command {
 	return jobCommand(client.Job{Action: client.DiscardAll}, &cobra.Command{
 		Use:   "purge QUEUE",
-		Short: "Discard all messages of a queue, or those in one state",
+		Short: "Discard all messages and kept results of a queue, or the messages in one state",
 		Long: `Discard all messages of a queue, including leased ones, or those in one state. Once
 the purge has started, none of them is delivered or moved. Without --tenant, it is
-refused while a move, a redrive or a recovery runs in the queue.` + jobHelp,
+refused while a move, a redrive or a recovery runs in the queue.
+
+Without --state or a reason, the purge also removes the kept statuses and results, of the
+whole queue or of --tenant. It does so even if the queue has no messages.` + jobHelp,
 		Example: `  spoolraft queue purge jobs
   spoolraft queue purge jobs --state failed
   spoolraft queue purge exports --tenant acme`,

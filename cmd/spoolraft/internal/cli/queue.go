@@ -42,7 +42,7 @@ func queueCreateCommand() *cobra.Command {
 		Use:   "create QUEUE",
 		Short: "Create a queue",
 		Long: `Create a queue. The defaults are a lease timeout of 5m and 10 retries, with no retention,
-deduplication, backoff, dead-letter queue or rate limit.`,
+deduplication, backoff, dead-letter queue, rate limit or kept results.`,
 		Example: `  spoolraft queue create jobs
   spoolraft queue create orders --dedup-window 1h --lease-timeout 2m --max-retries 10
   spoolraft queue create mails --retry-backoff 1s:5m --dead-letter-queue mails-dead
@@ -93,6 +93,9 @@ func sqsRows(q *client.SQSQueue) (rows [][]string) {
 // countRows returns the table rows for a queue's message counts and consumer activity.
 func countRows(s client.Counts) (rows [][]string) {
 	rows = optional(rows, "Messages", fmt.Sprintf("%d: %d visible, %d pending, %d delayed, %d failed", s.Total, s.Visible, s.Pending, s.Delayed, s.Failed))
+	if s.Results > 0 {
+		rows = optional(rows, "Results", fmt.Sprintf("%d kept, with %d bytes", s.Results, s.ResultBytes))
+	}
 	if s.Groups > 0 {
 		rows = optional(rows, "Groups", fmt.Sprintf("%d: %d ready, %d blocked by a failed message", s.Groups, s.ReadyGroups, s.FailedGroups))
 	}
@@ -209,6 +212,9 @@ func (r *remote) printQueue(c *cobra.Command, q client.Queue, err error, further
 		rows = append(rows, []string{"Tenant limit", count(limit) + " in flight"})
 	}
 	rows = optional(rows, "Coalesce", q.Settings.Coalesce)
+	if kept := q.Settings.ResultRetentionSeconds; kept > 0 {
+		rows = append(rows, []string{"Result retention", term.Span(kept)})
+	}
 	return table(c.OutOrStdout(), append(rows, further...))
 }
 

@@ -24,8 +24,8 @@ func queueUpdateCommand() *cobra.Command {
 		Use:   "update QUEUE",
 		Short: "Change the settings of a queue",
 		Long: `Change the settings of a queue. Omitted settings keep their values. A change that loses
-something needs --force: a new --dedup-window forgets all deduplication keys, and a shorter
---retention expires messages.`,
+something needs --force: a new --dedup-window forgets all deduplication keys, a shorter
+--retention expires messages, and a shorter --result-retention removes results.`,
 		Example: `  spoolraft queue update jobs --max-retries 10
   spoolraft queue update jobs --recv-rate-limit off
   spoolraft queue update --all-with-retention 4d --retention 0`,

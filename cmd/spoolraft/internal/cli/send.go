@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -42,12 +43,15 @@ names the import, and each message gets a key derived from its content. You can 
 correct the file and import it again without losing or duplicating a message.
 See docs/guides/imports.md.
 
+` + waitHelp + `
+
 ` + exitCodesHelp,
 		Example: `  spoolraft send jobs 'hello'
   spoolraft send jobs --file order.json --dedup-key order-1
   spoolraft send jobs --lines --file orders.txt --dedup-key import-7
   spoolraft send jobs 'shipped' --group order-1 --attribute carrier=post
   spoolraft send exports 'report 7' --tenant acme
+  spoolraft send exports 'report 7' --dedup-key report-7 --wait
   spoolraft send mails 'password reset' --priority 5
   spoolraft send reminders trial-42 --deliver-at 2027-03-01T09:00:00+01:00
   date | spoolraft send jobs --delay 15m`,
@@ -89,6 +93,7 @@ func sendingCommand(to destination, c *cobra.Command) *cobra.Command {
 		attributes []string
 		delay      term.Seconds
 		deliverAt  string
+		wait       waitFlags
 		retryFor   = term.Seconds(repeatFor)
 	)
 	c.Args = cobra.RangeArgs(1, 2)
@@ -105,6 +110,7 @@ func sendingCommand(to destination, c *cobra.Command) *cobra.Command {
 	f.StringVar(&m.Tenant, "tenant", "", "customer or class of work; tenants take turns, so that one's backlog does not delay the others")
 	if !to.isTopic {
 		f.BoolVar(&m.Handle, "handle", false, "print a handle with which the message can be inspected or canceled")
+		wait.add(c)
 	}
 	f.Var(&retryFor, "retry-for", "how long to retry a send (0: no retries)")
 	c.PreRunE = func(c *cobra.Command, _ []string) error {
@@ -115,7 +121,11 @@ func sendingCommand(to destination, c *cobra.Command) *cobra.Command {
 				r.timeout = attemptTimeout
 			}
 			r.failIfUnreachable = !hasKey && !many.Batch() && !c.Flags().Changed("retry-for")
-			r.onRetry = func(e *client.Error) { noteResend(c.ErrOrStderr(), e, hasKey) }
+			r.onRetry = func(e *client.Error) {
+				if !wait.began { // A retry of the wait sends nothing again.
+					noteResend(c.ErrOrStderr(), e, hasKey)
+				}
+			}
 		}
 		return checkKey(c, &m)
 	}
@@ -126,6 +136,12 @@ func sendingCommand(to destination, c *cobra.Command) *cobra.Command {
 		}
 		if err := setMetadata(&m, attributes); err != nil {
 			return err
+		}
+		if err := wait.check(); err != nil {
+			return err
+		}
+		if wait.on && (many.Many() || m.Handle) {
+			return exit.Usagef("nothing was sent: --wait prints the result of one message, so it cannot be used with --lines, --batch or --handle")
 		}
 		if err := many.Check(args, m, r.json); err != nil {
 			return err
@@ -150,7 +166,14 @@ func sendingCommand(to destination, c *cobra.Command) *cobra.Command {
 		if err != nil {
 			return adviseSend(err, m.Key+m.KeyHash != "")
 		}
-		return r.printSent(c, to, sent)
+		if !wait.on {
+			return r.printSent(c, to, sent)
+		}
+		err = wait.printResult(c, &r, api, sent.Ref().ID)
+		if errors.As(err, new(*client.Error)) {
+			return exit.Partly(err, "message %s is stored, but the wait for it failed", sent.ID)
+		}
+		return err
 	})
 }
 
@@ -241,6 +264,7 @@ func (r *remote) printSent(c *cobra.Command, to destination, sent client.Sent) e
 	if sent.Handle != "" {
 		rows = append(rows, []string{"handle", sent.Handle})
 	}
+	rows = optional(rows, "result token", sent.ResultToken)
 	return table(c.OutOrStdout(), rows)
 }
 

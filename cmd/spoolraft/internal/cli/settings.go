@@ -13,6 +13,7 @@ import (
 // settingFlags holds the flags for a queue's settings.
 type settingFlags struct {
 	lease, window, retention term.Seconds
+	results                  term.Seconds
 	maxRetries, perTenant    int
 	rate                     rateFlag
 	backoff                  backoffFlag
@@ -26,6 +27,7 @@ const (
 	flagRetries       = "max-retries"
 	flagWindow        = "dedup-window"
 	flagRetention     = "retention"
+	flagResults       = "result-retention"
 	flagRate          = "recv-rate-limit"
 	flagBackoff       = "retry-backoff"
 	flagDeadLetters   = "dead-letter-queue"
@@ -45,6 +47,7 @@ func (s *settingFlags) add(f *pflag.FlagSet) {
 	f.BoolVar(&s.deadLetterExpired, flagExpired, false, "move expired messages to the dead-letter queue, which a first --dead-letter-queue turns on; --dead-letter-expired=false deletes them")
 	f.Var(&s.window, flagWindow, "how long a deduplication key is remembered (0: sends with a key are rejected)")
 	f.Var(&s.retention, flagRetention, "how long a message is kept before it expires (0: until it is settled)")
+	f.Var(&s.results, flagResults, "how long the status and the result of a finished message are kept (0: none are kept)")
 	f.Var(&s.rate, flagRate, "maximum delivery rate: 14/s, 600/m, 1000/h, '100/s burst 500', MICROSECONDS:BURST or off")
 	f.IntVar(&s.perTenant, flagPerTenant, 0, "maximum number of leased messages of each tenant; messages without a tenant count as one (0: no limit)")
 	f.StringVar(&s.coalesce, flagCoalesce, "", "throttle or debounce: a new message replaces the waiting one of its group; fixed at creation, and requires --dead-letter-queue")
@@ -64,6 +67,8 @@ func (s *settingFlags) given(f *pflag.FlagSet) client.Settings {
 		DeadLetterExpired:   ifChanged(f, flagExpired, s.deadLetterExpired),
 		TenantConcurrency:   ifChanged(f, flagPerTenant, s.perTenant),
 		Coalesce:            ifChanged(f, flagCoalesce, s.coalesce),
+
+		ResultRetentionSeconds: ifChanged(f, flagResults, s.results.Whole()),
 	}
 	if s.noDeadLetters {
 		p.DeadLetterQueue = new("")

@@ -4,13 +4,14 @@ import "fmt"
 
 // The exit codes of every command.
 const (
-	Done    = 0 // The command succeeded.
-	Failed  = 1 // The command failed and changed nothing.
-	Usage   = 2 // The arguments or the configuration are invalid, so nothing was attempted.
-	Nothing = 3 // No message was available.
-	Refused = 4 // The server rejected the request, so nothing changed.
-	Unknown = 5 // Something may have changed.
-	Removed = 6 // For serve only: the node was removed from the cluster, or must not run because its data directory could endanger the cluster's data.
+	Done     = 0 // The command succeeded.
+	Failed   = 1 // The command failed and changed nothing.
+	Usage    = 2 // The arguments or the configuration are invalid, so nothing was attempted.
+	Nothing  = 3 // No message was available.
+	Refused  = 4 // The server rejected the request, so nothing changed.
+	Unknown  = 5 // Something may have changed.
+	Removed  = 6 // For serve only: the node was removed from the cluster, or must not run because its data directory could endanger the cluster's data.
+	NoResult = 7 // For --wait only: the message has ended without success.
 )
 
 // UsageError reports an invalid command line.
@@ -40,6 +41,14 @@ func (u Unfinished) Error() string { return u.Text }
 
 // ExitCode reports that something may have changed.
 func (Unfinished) ExitCode() int { return Unknown }
+
+// Unsuccessful is the error of a wait for a message that has ended without success.
+type Unsuccessful struct{ Text string }
+
+func (u Unsuccessful) Error() string { return u.Text }
+
+// ExitCode returns NoResult.
+func (Unsuccessful) ExitCode() int { return NoResult }
 
 // Partly wraps an error that occurred after the command had already changed something, so that the command
 // exits with [Unknown]. format and args describe what has changed. If err is nil, Partly returns nil.

@@ -62,12 +62,12 @@ func New(config Config) (*Service, error) {
 // Post delivers a message and returns its settlement. Unless that is an ack, the error says what went wrong.
 // While the service turns all requests away, Post returns late, unless running has ended.
 func (s *Service) Post(ctx, running context.Context, d *client.Delivery) (client.Settle, error) {
-	status, retryAfter, err := s.exchange(ctx, d)
-	settle := client.Settle{Lease: d.Lease, Op: client.OpRelease}
-	if status <= noResponse && ctx.Err() != nil { // The worker gave up, which says nothing about the service.
+	got, err := s.exchange(ctx, d)
+	settle := client.Settle{Lease: d.Lease, Op: client.OpRelease, Result: got.result}
+	if got.status <= noResponse && ctx.Err() != nil { // The worker gave up, which says nothing about the service.
 		return settle, err
 	}
-	settle.Op, settle.Delay = s.conclude(running, d, status, retryAfter)
+	settle.Op, settle.Delay = s.conclude(running, d, got.status, got.retryAfter)
 	if err != nil {
 		settle.Reason = err.Error()
 	}
@@ -81,8 +81,15 @@ func (s *Service) conclude(running context.Context, d *client.Delivery, status i
 	return s.policy.decide(d, status, retryAfter)
 }
 
+// reply is what became of a request.
+type reply struct {
+	status     int
+	retryAfter time.Duration
+	result     *[]byte // the body of a success, if the queue keeps results
+}
+
 // exchange makes one request. The error is nil only if the status is a success.
-func (s *Service) exchange(ctx context.Context, d *client.Delivery) (status int, retryAfter time.Duration, err error) {
+func (s *Service) exchange(ctx context.Context, d *client.Delivery) (reply, error) {
 	if s.config.Timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, s.config.Timeout)
@@ -97,17 +104,29 @@ func (s *Service) exchange(ctx context.Context, d *client.Delivery) (status int,
 		}
 		switch {
 		case !connected.Load():
-			return unreachable, 0, fmt.Errorf("the service could not be reached: %w", err)
+			return reply{status: unreachable}, fmt.Errorf("the service could not be reached: %w", err)
 		case errors.Is(ctx.Err(), context.DeadlineExceeded):
-			return noResponse, 0, fmt.Errorf("the request timed out after %v", s.config.Timeout)
+			return reply{status: noResponse}, fmt.Errorf("the request timed out after %v", s.config.Timeout)
 		}
-		return noResponse, 0, fmt.Errorf("the request ended without a response: %w", err)
+		return reply{status: noResponse}, fmt.Errorf("the request ended without a response: %w", err)
 	}
 	defer response.Body.Close()
+	if isResult := response.StatusCode/100 == 2 && d.MaxResultBytes > 0; isResult {
+		return readResult(response, d.MaxResultBytes)
+	}
 	// The status decides, even if the body breaks off.
 	start, _ := io.ReadAll(io.LimitReader(response.Body, maxReasonBytes))
 	_, _ = io.CopyN(io.Discard, response.Body, maxResponseBytes)
-	return response.StatusCode, parseRetryAfter(response.Header), statusError(response.StatusCode, string(start))
+	return reply{status: response.StatusCode, retryAfter: parseRetryAfter(response.Header)}, statusError(response.StatusCode, string(start))
+}
+
+// readResult reads one byte beyond the limit, so that the consumer notices a result that is too large.
+func readResult(response *http.Response, limit int) (reply, error) {
+	result, err := io.ReadAll(io.LimitReader(response.Body, int64(limit)+1))
+	if err != nil {
+		return reply{status: noResponse}, fmt.Errorf("the response broke off, so its result is incomplete: %w", err)
+	}
+	return reply{status: response.StatusCode, result: &result}, nil
 }
 
 func statusError(status int, body string) error {

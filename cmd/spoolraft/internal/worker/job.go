@@ -52,6 +52,27 @@ type workJob struct {
 	aborted        context.Context // canceled by the second stop signal that the worker receives
 }
 
+// result runs the command, and returns its standard output if the queue keeps results.
+func (j workJob) result(ctx context.Context, d *client.Delivery) ([]byte, error) {
+	if d.MaxResultBytes == 0 {
+		return nil, j.run(ctx, d)
+	}
+	out, err := newOutput(d.MaxResultBytes)
+	if err != nil {
+		return nil, notStarted(err)
+	}
+	defer out.pipe.Close()
+	j.stdout = out.pipe
+	if err := j.run(ctx, d); err != nil {
+		return nil, err
+	}
+	return out.end()
+}
+
+func notStarted(err error) error {
+	return exit.Failure{Err: fmt.Errorf("the command could not be started, so its message was released: %w", err)}
+}
+
 // run runs the command for one message, and waits for all processes that the command started. It returns a
 // [exit.Failure] for an error that would affect every other message too.
 func (j workJob) run(ctx context.Context, d *client.Delivery) error {
@@ -68,7 +89,7 @@ func (j workJob) run(ctx context.Context, d *client.Delivery) error {
 	tail := proctree.NewStderrTail(j.stderr)
 	tree, err := proctree.StartWithPipes(cmd, d.Payload, tail, j.log.With("id", d.ID))
 	if err != nil {
-		return exit.Failure{Err: fmt.Errorf("the command could not be started, so its message was released: %w", err)}
+		return notStarted(err)
 	}
 	defer tree.Close()
 	exited, stopped, finished := make(chan error, 1), "", false

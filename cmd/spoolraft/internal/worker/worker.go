@@ -117,14 +117,14 @@ func (w *Worker) Run(ctx context.Context, api *client.Client) error {
 
 // runJob returns the handler of "spoolraft work -- COMMAND". It calls giveUp if no message can succeed.
 func (w *Worker) runJob(signaled context.Context, job workJob, api *client.Client, giveUp func(error)) func(context.Context, *client.Delivery) error {
-	return func(ctx context.Context, d *client.Delivery) error {
-		err := job.run(ctx, d)
+	return client.WithResult(func(ctx context.Context, d *client.Delivery) ([]byte, error) {
+		result, err := job.result(ctx, d)
 		if failure, ok := errors.AsType[exit.Failure](err); ok {
 			if errors.Is(err, errOutputClosed) {
 				w.started.Add(1)
 			}
 			giveUp(failure)
-			return releaseDelivery(ctx, api, d)
+			return nil, releaseDelivery(ctx, api, d)
 		}
 		w.started.Add(1)
 		// Some supervisors signal every process of a service, so wait briefly to see whether the worker gets the
@@ -133,10 +133,10 @@ func (w *Worker) runJob(signaled context.Context, job workJob, api *client.Clien
 			sleep.For(signaled, sharedSignalWait)
 		}
 		if errors.Is(err, errAborted) || errors.Is(err, errStopSignal) && signaled.Err() != nil {
-			return releaseDelivery(ctx, api, d)
+			return nil, releaseDelivery(ctx, api, d)
 		}
-		return err
-	}
+		return result, err
+	})
 }
 
 func (w *Worker) noteFailure(d *client.Delivery, err error) {

@@ -133,11 +133,24 @@ func jobCommand(j client.Job, c *cobra.Command) *cobra.Command {
 		} else {
 			err = printJobs(c.OutOrStdout(), now)
 		}
-		if err = cmp.Or(err, jobOutcome(now)); err != nil || j.Action != client.MoveAll || j.State != "" || hasReason(j) || now.Running() {
+		selectsAll := j.State == "" && !hasReason(j)
+		switch err := cmp.Or(err, jobOutcome(now)); {
+		case err != nil || !selectsAll:
 			return err
+		case j.Action == client.DiscardAll:
+			noteRemovedResults(c, api, args[0])
+		case j.Action == client.MoveAll && !now.Running():
+			return reportPassedOver(c, api, args[0], now)
 		}
-		return reportPassedOver(c, api, args[0], now)
+		return nil
 	})
+}
+
+// noteRemovedResults says what a purge's counts leave out. It is silent if the API key may not read the queue.
+func noteRemovedResults(c *cobra.Command, api *client.Client, queue string) {
+	if q, err := api.Queue(c.Context(), queue); err == nil && q.Settings.ResultRetentionSeconds > 0 {
+		term.Notef(c.ErrOrStderr(), "the purge also removes kept statuses and results, which it does not count")
+	}
 }
 
 // awaitJob polls a job until it ends. If polling fails or is interrupted, the error says that the job has

@@ -116,7 +116,7 @@ func TestFindTellsEndingsApart(t *testing.T) {
 	s.prints("find 2-3 --trail", "State failed", "Reason declined Next stage 1-1")
 
 	s.prints("queue get q", "Results 3 kept")
-	s.ok("queue purge q --tenant acme")
+	s.exits(exit.Done, "also removes kept", "", "queue purge q --tenant acme")
 	s.prints("queue get q", "Results 2 kept")
 	s.ok("queue purge q")
 	s.exits(exit.NoResult, "is gone", "", "find 2-2 --wait")

@@ -154,6 +154,7 @@ func (c *Client) CancelMessage(ctx context.Context, ref Ref) (Status, error) {
 // ResultList holds the options of [Client.Results]. Zero values select the server's defaults.
 type ResultList struct {
 	Tenant string // only this tenant's messages; empty for all
+	Group  string // only the messages of this group of Tenant; empty for all
 	State  string // only the messages that ended in this state; empty for all
 	Limit  int    // the page size, 1 to 1,000
 	After  string // the Next of the previous page
@@ -161,6 +162,6 @@ type ResultList struct {
 
 // Results lists the statuses that a queue keeps, newest first and without their results.
 func (c *Client) Results(ctx context.Context, queue string, l ResultList) (Page[Status], error) {
-	q := MessageList{Tenant: l.Tenant, State: l.State, Limit: l.Limit, After: l.After}.query()
+	q := MessageList{Tenant: l.Tenant, Group: l.Group, State: l.State, Limit: l.Limit, After: l.After}.query()
 	return fetch[Page[Status]](ctx, c, call{method: http.MethodGet, path: c.queuePath(queue) + "/results", query: q})
 }

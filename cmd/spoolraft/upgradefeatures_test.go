@@ -13,7 +13,31 @@ import (
 type features map[string]func(*testing.T, *api.Client) error
 
 // newFeatures need a later log version than that of the latest release. After a release, they move to releasedFeatures.
-var newFeatures = features{}
+var newFeatures = features{
+	"result": func(t *testing.T, c *api.Client) error {
+		ctx := t.Context()
+		_, err := c.CreateQueue(ctx, "exports", api.Settings{ResultRetentionSeconds: new(3600)})
+		if err != nil && !errors.Is(err, api.QueueExists) {
+			return err
+		}
+		sent, unsent := c.Send(ctx, "exports", api.Message{})
+		d, err := c.Receive(ctx, "exports", time.Second)
+		if d == nil {
+			return errors.Join(errors.New("no message has arrived"), unsent, err)
+		}
+		if err := c.AckWithResult(ctx, d.Lease, []byte("31 rows")); err != nil {
+			return err
+		}
+		status, err := c.Wait(ctx, sent.Ref())
+		if err != nil {
+			return err
+		}
+		if text, err := status.Text(); text != "31 rows" {
+			return errors.Join(errors.New("the result is "+text), err)
+		}
+		return nil
+	},
+}
 
 // releasedFeatures must work in every mix of the latest release and the current build.
 var releasedFeatures = features{

@@ -170,7 +170,11 @@ func (r *Repairer) describeUnavailable(t backlog.Tally) string {
 }
 
 func (r *Repairer) describeLost(t backlog.Tally) string {
-	return "no node has a good copy of the payload of " + r.name(t) + ". Such a message is never delivered: send it again and discard it"
+	text := "no node has a good copy of the payload of " + r.name(t) + ". Such a message is never delivered: send it again and discard it"
+	if slices.ContainsFunc(t.Named, fsm.MessageID.IsOutput) {
+		text += ". Such a result cannot be read, and is reported until it expires or is purged"
+	}
+	return text
 }
 
 func (r *Repairer) name(t backlog.Tally) string {
@@ -178,16 +182,16 @@ func (r *Repairer) name(t backlog.Tally) string {
 	for i, id := range t.Named {
 		switch spool, name := r.cfg.Replica.QueueOf(id); {
 		case id.IsOutput():
-			names[i] = fmt.Sprintf("with a result or progress in %s/%s", spool, name)
+			names[i] = fmt.Sprintf("a result or progress report in %s/%s", spool, name)
 		case !r.cfg.Replica.IsShared(id):
-			names[i] = fmt.Sprintf("%s in %s/%s", id, spool, name)
+			names[i] = fmt.Sprintf("message %s in %s/%s", id, spool, name)
 		case name == "":
-			names[i] = fmt.Sprintf("%s of a deleted topic (in every queue that has it)", id)
+			names[i] = fmt.Sprintf("message %s of a deleted topic (in every queue that has it)", id)
 		default:
-			names[i] = fmt.Sprintf("%s of the topic %s/%s (in every queue that has it)", id, spool, name)
+			names[i] = fmt.Sprintf("message %s of the topic %s/%s (in every queue that has it)", id, spool, name)
 		}
 	}
-	text := "message " + strings.Join(names, ", message ")
+	text := strings.Join(names, ", ")
 	if more := t.Count - len(names); more > 0 {
 		text += fmt.Sprintf(" and %d more", more)
 	}

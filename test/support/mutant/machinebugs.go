@@ -184,7 +184,7 @@ var MachineBugs = []Bug{
 	ofResults("purge-keeps-results", "Finished", "fsm/job_work.go", "j.purgesFinished()", disabled),
 	ofResults("purge-takes-other-tenants", "Finished", "fsm/finished.go", `j.Tenant == "" ||`, "BUG || OLD"),
 	ofResults("purge-leaves-rows", "Finished", "fsm/finished.go", "d.purged {", disabled),
-	ofResults("results-take-no-quota", "Code is", "fsm/machine.go", "u.dataBytes += u.outputBytes", unless),
+	ofResults("results-take-no-quota", "DataBytes is", "fsm/machine.go", "u.dataBytes += u.outputBytes", unless),
 	{Name: "results-stop-a-pipeline", Test: "TestResultsHoldBackOnlyProducers", Says: "code 23", Edits: []Edit{{"fsm/send.go", "c.Op == OpAckAndSend {", disabled}}},
 	ofResults("results-depend-on-the-sweep", "sweeps", "fsm/queue_manage.go", "next.ResultRetentionSeconds != q.settings.ResultRetentionSeconds", disabled),
 	ofResults("purge-of-results-depends-on-the-sweep", "sweeps", "fsm/machine_catchup.go", "ok && q.keepsResults()", disabled),

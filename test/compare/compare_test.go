@@ -152,7 +152,7 @@ func TestReport(t *testing.T) {
 }
 
 func TestRowsThatNeedDriversRunOnlyOnRequest(t *testing.T) {
-	for patterns, want := range map[string]int{"*": 0, "*/send-*": 4, "kill,main/*-python": 2} {
+	for patterns, want := range map[string]int{"*": 0, "*/send-*": 4, "kill,main/work*-python": 2} {
 		selected, err := selectRows(patterns)
 		got := len(slices.DeleteFunc(selected, func(t trial) bool { return t.workload != driven }))
 		if err != nil || got != want {
@@ -178,10 +178,10 @@ func TestTheTableOfClientsComparesRatesOrLatencies(t *testing.T) {
 	r.print(&got)
 	const want = `### Clients
 
-| Work, in messages per second | ours | absent | ours ÷ absent | theirs | ours ÷ theirs | Rounds |
-|---|---|---|---|---|---|---|
-| Rate | 200 (100 to 300) |  |  | 200 (100 to 800) | 0.50 (0.25 to 3.00) | 3 |
-| Latency | 2.00 (1.00 to 3.00) |  |  | 2.00 (1.00 to 8.00) | 0.50 (0.25 to 3.00) | 3 |
+| Work, in messages per second | ours | absent | ours ÷ absent | theirs | ours ÷ theirs | Requests per message | Log entries per message | Rounds |
+|---|---|---|---|---|---|---|---|---|
+| Rate | 200 (100 to 300) |  |  | 200 (100 to 800) | 0.50 (0.25 to 3.00) | 0.000 | 0.000 | 3 |
+| Latency | 2.00 (1.00 to 3.00) |  |  | 2.00 (1.00 to 8.00) | 0.50 (0.25 to 3.00) | 0.000 | 0.000 | 3 |
 
 `
 	if got.String() != want {

@@ -133,3 +133,8 @@ func peakMiB(n *parts.Node) (int, error) {
 	peak := kib("VmHWM") - kib("RssFile") - kib("RssShmem")
 	return peak >> 10, err
 }
+
+func resetPeak(n *parts.Node) error {
+	const onlyThePeak = "5"
+	return os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", n.PID()), []byte(onlyThePeak), 0)
+}

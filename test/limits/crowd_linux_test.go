@@ -20,7 +20,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/support/testtier"
 )
 
-var otherBinary = flag.String("binary", "", "the server that the tests of a shared node run, instead of the working tree's")
+var otherBinary = flag.String("binary", "", "the server that the tests of a single node run, instead of the working tree's")
 
 const (
 	sharedMiB = 256
@@ -39,12 +39,16 @@ type sharedNode struct {
 	certs     string // the directory of the node's certificate
 }
 
+func serverBinary(t *testing.T) string {
+	if *otherBinary != "" {
+		return *otherBinary
+	}
+	return parts.Build(t)
+}
+
 func startShared(t *testing.T) *sharedNode {
 	testtier.Need(t, testtier.All, "starts the binary")
-	binary := *otherBinary
-	if binary == "" {
-		binary = parts.Build(t)
-	}
+	binary := serverBinary(t)
 	certs := filepath.Join(t.TempDir(), "certs")
 	if text, err := exec.Command(binary, "cert", "dev", certs, "--node", "n1").CombinedOutput(); err != nil {
 		t.Fatal(err, string(text))
@@ -178,8 +182,7 @@ func (n *sharedNode) withstands(t *testing.T, name string, load func(context.Con
 
 // watchMemory checks the node's peak memory until the context ends. It kills a node that would endanger the machine.
 func (n *sharedNode) watchMemory(ctx context.Context, t *testing.T) {
-	const resetPeak = "5"
-	if err := os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", n.PID()), []byte(resetPeak), 0); err != nil {
+	if err := resetPeak(n.Node); err != nil {
 		t.Error(err)
 	}
 	peak := 0

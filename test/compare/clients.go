@@ -71,6 +71,7 @@ func clientRows() []row {
 		inEachLibrary("main/send", "64 concurrent sends", senders(loopback, smallPayload, 64)),
 		[]row{goLibrary.row("main/tls", "64 concurrent sends with TLS", senders(system.Setting{TLS: true}, smallPayload, 64))},
 		inEachLibrary("main/work", "A worker with 16 slots", worker(empty, 16, 25_000)),
+		inEachLibrary("main/results", "A worker with 16 slots and small results", worker(load.Task{Role: load.Work, Results: true}, 16, 25_000)),
 		[]row{
 			goLibrary.row("main/journal", "A lone send on ext4 with a journal", senders(system.Setting{Journal: true}, smallPayload, 1)),
 			goLibrary.row("main/recv", "`recv --ack` into a file", worker(load.Task{Role: load.Print}, 1, 25_000)),
@@ -120,4 +121,29 @@ func (r *report) clientTable(w io.Writer) {
 	if lines.Len() > 0 {
 		_, _ = fmt.Fprintf(w, "### Clients\n\n| %s |\n%s|\n%s\n", strings.Join(headings, " | "), strings.Repeat("|---", len(headings)), &lines)
 	}
+}
+
+// resultsTable compares each worker that returns results with the plain worker of the same rounds, if both were measured.
+func (r *report) resultsTable(w io.Writer) {
+	var lines strings.Builder
+	for _, t := range r.trials {
+		i := slices.IndexFunc(r.trials, t.addsResultsTo)
+		if i < 0 {
+			continue
+		}
+		first := r.systems[0].Name
+		fmt.Fprintf(&lines, "| %s | %s |\n", t.title, r.ratio(series{t, first}, series{r.trials[i], first}, perSecond))
+	}
+	if lines.Len() > 0 {
+		_, _ = fmt.Fprintf(w, "### The cost of results\n\n| Work | Share of the plain rate |\n|---|---|\n%s\n", &lines)
+	}
+}
+
+func (t trial) addsResultsTo(plain trial) bool {
+	if plain.task.Results {
+		return false
+	}
+	plain.task.Results = true
+	plain.title = t.title
+	return plain == t
 }

@@ -188,3 +188,21 @@ func TestTheTableOfClientsComparesRatesOrLatencies(t *testing.T) {
 		t.Errorf("got:\n%s\nwant:\n%s", &got, want)
 	}
 }
+
+func TestAWorkerWithResultsIsComparedWithThePlainOneOfItsLanguage(t *testing.T) {
+	selected, err := selectRows("main/work-python,main/work-go,main/results-go,main/results-asyncio")
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := &report{systems: []system.System{{Name: "ours"}}, trials: selected, rounds: map[series][]sample{}}
+	samples := map[trial]sample{}
+	for i, rate := range []float64{100, 400, 300, 50} {
+		samples[selected[i]] = sample{Result: load.Result{PerSecond: rate}}
+	}
+	r.add([]map[trial]sample{samples})
+	var got strings.Builder
+	r.resultsTable(&got)
+	if want := "|---|\n| A worker with 16 slots and small results, Go | 0.75 (0.75 to 0.75) |\n\n"; !strings.HasSuffix(got.String(), want) {
+		t.Errorf("got:\n%s\nwant the ending:\n%s", &got, want)
+	}
+}

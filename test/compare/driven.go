@@ -37,7 +37,7 @@ func (m *measurement) runDriven(ctx context.Context) (sample, error) {
 
 // drive starts the driver on a new queue with a backlog, which may be 0, and measures it.
 func (m *measurement) drive(ctx context.Context, backlog int) (result sample, err error) {
-	q := system.Queue{Name: fmt.Sprint(m.name, "-", len(m.queues)), Operation: system.Consume, Ordered: m.ordered, Tenants: m.tenants}
+	q := system.Queue{Name: fmt.Sprint(m.name, "-", len(m.queues)), Operation: system.Consume, Ordered: m.ordered, Tenants: m.tenants, Results: m.task.Results}
 	if m.task.Role == load.Send || m.task.Role == load.Publish {
 		q.Operation = system.Send
 	}

@@ -121,7 +121,9 @@ func parse(args []string) (*options, error) {
 	if o.chart != "" && !(slices.Contains(o.trials, smallImport) && slices.Contains(o.trials, largeImport)) {
 		return nil, errors.New("-chart needs the row neighbor")
 	}
-	o.systems = []system.System{system.Spoolraft("spoolraft", o.spoolraft, strings.Fields(*serveFlags))}
+	ours := system.Spoolraft("spoolraft", o.spoolraft, strings.Fields(*serveFlags))
+	ours.HasResults = true // A baseline may be older than results.
+	o.systems = []system.System{ours}
 	if *nats != "" {
 		o.systems = append(o.systems, system.NATS("NATS", *nats))
 	}

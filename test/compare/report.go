@@ -126,6 +126,7 @@ func (r *report) print(w io.Writer) {
 	throughput := append([]column{rate, ratio, slowest}, costs...)
 
 	r.clientTable(w)
+	r.resultsTable(w)
 	r.table(w, "Sends", send, throughput...)
 	r.table(w, "Cycles of send, receive and ack", cycle, throughput...)
 	r.table(w, "Filling a queue", fill, throughput...)

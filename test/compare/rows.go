@@ -66,6 +66,9 @@ func (t trial) runsOn(s system.System) bool {
 	if t.workload == driven && !s.HasDrivers {
 		return false
 	}
+	if t.task.Results && !s.HasResults {
+		return false
+	}
 	omits := func(o system.Operation) bool { return s.Omits != nil && s.Omits(t.Setting, o) }
 	return !omits(operations[t.workload]) && (t.neighbors == 0 || !omits(system.Job))
 }

@@ -11,7 +11,8 @@ mkdir -p "$out"
 
 cp ../go.mod ../go.sum "$out"
 go mod edit -replace "github.com/spoolraft/spoolraft=$source" "$out/go.mod"
-go build -modfile "$out/go.mod" -mod mod -o "$out/go" ./go
+tags=$(grep -qs '^func WithResult' "$source"/client/*.go || echo noresults)
+go build -tags "$tags" -modfile "$out/go.mod" -mod mod -o "$out/go" ./go
 
 "${PYTHON:-python3}" -m venv "$out/python"
 "$out/python/bin/pip" install -q --disable-pip-version-check -r python/requirements.txt "$source/clients/python"

@@ -36,5 +36,8 @@ func (s spoolraft) work(handle func([]byte)) {
 		}
 		return nil
 	}
+	if s.Results {
+		consumer.Handle = withSmallResult(consumer.Handle)
+	}
 	check(consumer.Run(context.Background()))
 }

@@ -51,14 +51,19 @@ async def handle_async(payload: bytes) -> None:
         await asyncio.sleep(PAUSE)
 
 
+def result_of(payload: bytes) -> dict[str, int] | None:
+    return {"ok": True, "bytes": len(payload)} if TASK["results"] else None
+
+
 def run_threads() -> None:
     client = spoolraft.Client(TASK["nodes"].split(","), in_order=True)
     store = client.publish if ROLE == "publish" else client.send
 
-    def handler(delivery: spoolraft.Delivery) -> None:
+    def handler(delivery: spoolraft.Delivery) -> dict[str, int] | None:
         handle(delivery.payload)
         if ROLE == "pass":
             client.ack_and_send(delivery, TASK["next"], spoolraft.Message(delivery.payload))
+        return result_of(delivery.payload)
 
     def call() -> None:
         while True:
@@ -93,10 +98,11 @@ async def run_asyncio() -> None:
     client = spoolraft.AsyncClient(TASK["nodes"].split(","), in_order=True)
     store = client.publish if ROLE == "publish" else client.send
 
-    async def handler(delivery: spoolraft.Delivery) -> None:
+    async def handler(delivery: spoolraft.Delivery) -> dict[str, int] | None:
         await handle_async(delivery.payload)
         if ROLE == "pass":
             await client.ack_and_send(delivery, TASK["next"], spoolraft.Message(delivery.payload))
+        return result_of(delivery.payload)
 
     worker = spoolraft.Worker(client, QUEUE, handler, concurrency=CONCURRENCY)
     await run_tasks(lambda key, payload: store(QUEUE, payload, dedup_key=key), worker.run_async)

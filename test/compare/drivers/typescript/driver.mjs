@@ -13,8 +13,8 @@ import { Client, Worker } from "spoolraft";
  * @property {(handle: (text: () => string) => Promise<void>) => Promise<unknown>} work
  */
 
-/** @type {{role: string, system: string, nodes: string, queue: string, next: string, concurrency: number, size: number, pauseMs: number}} */
-const { role, system, nodes, queue, next, concurrency, size, pauseMs } = JSON.parse(process.argv[2]);
+/** @type {{role: string, system: string, nodes: string, queue: string, next: string, concurrency: number, size: number, pauseMs: number, results: boolean}} */
+const { role, system, nodes, queue, next, concurrency, size, pauseMs, results } = JSON.parse(process.argv[2]);
 const prefetch = 500; // the default of NATS's Go client
 
 /** @param {() => Promise<unknown>} step */
@@ -38,6 +38,7 @@ function spoolraft() {
       const handler = async (delivery) => {
         await handle(() => delivery.text);
         if (role === "pass") await client.ackAndSend(delivery, next, delivery.bytes);
+        return results ? { ok: true, bytes: size } : undefined;
       };
       return new Worker(client, queue, handler, { concurrency }).run();
     },

@@ -25,6 +25,7 @@ type Task struct {
 	PauseMs     int    `json:"pauseMs"`
 	Keyless     bool   `json:"keyless"` // only in Go
 	Ordered     bool   `json:"ordered"` // whether the queue delivers one message at a time
+	Results     bool   `json:"results"` // whether the queue keeps results, and the handler returns a small JSON object
 	Asyncio     bool   `json:"asyncio"` // only in Python
 	URL         string `json:"url"`
 }

@@ -87,6 +87,9 @@ func (c *spoolraft) Create(ctx context.Context, q Queue) (int, error) {
 		return 0, err
 	}
 	settings := fmt.Appendf(nil, `{"dedupWindowSeconds":%.0f}`, dedupWindow.Seconds())
+	if q.Results {
+		settings = fmt.Appendf(nil, `{"dedupWindowSeconds":%.0f,"resultRetentionSeconds":3600}`, dedupWindow.Seconds())
+	}
 	if err := s.do("PUT", c.queueURL(0, q), settings, 201, "Content-Type", "application/json"); err != nil {
 		return 0, err
 	}
@@ -174,9 +177,17 @@ func (c *spoolraft) Counter(_ context.Context, q Queue, node int) (func() (int, 
 		if err := s.do("GET", c.queueURL(node, q), nil, 200); err != nil {
 			return 0, err
 		}
-		var queue struct{ Stats struct{ Total json.Number } }
+		var queue struct {
+			Stats struct {
+				Total                json.Number
+				Results, ResultBytes int
+			}
+		}
 		if err := json.Unmarshal(s.response.Body(), &queue); err != nil {
 			return 0, err
+		}
+		if queue.Stats.ResultBytes < queue.Stats.Results {
+			return 0, fmt.Errorf("%d finished messages have only %d bytes of results", queue.Stats.Results, queue.Stats.ResultBytes)
 		}
 		return strconv.Atoi(queue.Stats.Total.String())
 	}, nil

@@ -37,6 +37,7 @@ type System struct {
 	Omits func(Setting, Operation) bool // reports what cannot be measured on this system; may be nil
 
 	HasDrivers bool // whether its clusters are [Driven]
+	HasResults bool // whether it is measured with [Queue.Results]
 }
 
 // Operation is what a client does with its key and payload.
@@ -60,8 +61,9 @@ type Queue struct {
 	Ordered   bool // whether a message is delivered only after the previous one is acked
 
 	// Only spoolraft has these.
-	Tenants     int // over how many tenants a Fill spreads its messages
-	Subscribers int // if not 0, a topic of the same name copies to so many queues, of which this is the first
+	Tenants     int  // over how many tenants a Fill spreads its messages
+	Subscribers int  // if not 0, a topic of the same name copies to so many queues, of which this is the first
+	Results     bool // whether it keeps the results of finished messages
 }
 
 // messages splits the payload of a Fill operation into q.Batch equal parts, and yields each part with its

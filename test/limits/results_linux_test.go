@@ -30,6 +30,8 @@ const (
 	rareTenant  = "rare" // has only the oldest job, which a listing reaches last
 	perRequest  = 1000
 	resultBytes = 100
+	// awaitedBytes is what a node reserves for each message of a wait. It shows how many shared waits have arrived.
+	awaitedBytes = 768
 )
 
 // keeper is a node with a queue that keeps results. Each job's payload is its number.
@@ -52,6 +54,7 @@ func TestManyKeptJobsAndWaiters(t *testing.T) {
 	}
 	t.Logf("%d jobs with results of %d bytes finished in %.1f s", *keptJobs, resultBytes, time.Since(began).Seconds())
 	k.reportMemory(t, empty, *keptJobs, "kept job")
+	t.Logf("%d MiB of results are on disk", k.metric(t, `spoolraft_payload_bytes{place="disk"}`)/mib)
 
 	k.Kill()
 	began = time.Now()
@@ -191,6 +194,7 @@ func (k *keeper) serveWaiters(t *testing.T, api *client.Client, requests int) {
 	defer stop()
 	failures := make(chan error, *waiters)
 	calling.Add(*waiters)
+	began := time.Now()
 	for job := first; job < len(k.jobs); job++ {
 		waiting.Go(func() {
 			calling.Done()
@@ -200,23 +204,29 @@ func (k *keeper) serveWaiters(t *testing.T, api *client.Client, requests int) {
 		})
 	}
 	calling.Wait()
-	await.UntilState(t, "the waits have arrived", func() (bool, int) {
+	await.UntilState(t, "the waits have arrived", func() (bool, string) {
 		open := k.metric(t, "spoolraft_http_requests_in_flight")
-		return open >= requests, open
+		reserved := k.metric(t, "spoolraft_memory_clients_bytes")
+		return open >= requests && reserved >= *waiters*awaitedBytes, fmt.Sprint(open, " requests with ", reserved, " bytes")
 	})
+	t.Logf("the waits arrived in %.2f s, as %d requests", time.Since(began).Seconds(), k.metric(t, "spoolraft_http_requests_in_flight"))
 	k.reportMemory(t, before, *waiters, "waiter")
 
-	began := time.Now()
+	began = time.Now()
+	var lastJobMs atomic.Int64
 	worker := client.Consumer{Client: k.api, Queue: keptQueue, Workers: 16}
-	worker.Handle = client.WithResult(func(_ context.Context, d *client.Delivery) ([]byte, error) { return resultOf(d.Payload), nil })
+	worker.Handle = client.WithResult(func(_ context.Context, d *client.Delivery) ([]byte, error) {
+		lastJobMs.Store(time.Since(began).Milliseconds())
+		return resultOf(d.Payload), nil
+	})
 	working.Go(func() {
 		if err := worker.Run(ctx); err != nil {
 			t.Error("the worker stopped: ", err)
 		}
 	})
 	waiting.Wait()
-	t.Logf("%d waiters had their results %.2f s after the worker's start, with %d retries and a peak of %d MiB",
-		*waiters, time.Since(began).Seconds(), k.retries.Load(), k.takePeakMiB(t))
+	t.Logf("the worker ran its last job after %d ms, and %d waiters had their results after %d ms, with %d retries and a peak of %d MiB",
+		lastJobMs.Load(), *waiters, time.Since(began).Milliseconds(), k.retries.Load(), k.takePeakMiB(t))
 	if len(failures) > 0 {
 		t.Errorf("%d waiters failed, the first with: %v", len(failures), <-failures)
 	}
@@ -224,6 +234,7 @@ func (k *keeper) serveWaiters(t *testing.T, api *client.Client, requests int) {
 
 // reportMemory divides the growth of the used memory among the things that have caused it.
 func (k *keeper) reportMemory(t *testing.T, before, count int, thing string) {
+	t.Helper()
 	used := k.usedBytes(t)
 	t.Logf("the node uses %d MiB, or %d bytes more for each %s, and peaked at %d MiB", used/mib, (used-before)/count, thing, k.takePeakMiB(t))
 }

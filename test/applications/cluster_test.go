@@ -35,7 +35,10 @@ func startFaultyCluster(t *testing.T, send string) *faultyCluster {
 }
 
 func startClusterThatDrops(t *testing.T, rate float64, operations ...string) *faultyCluster {
-	nodes := parts.StartCluster(t, 3, "--faults")
+	return dropResponsesOf(t, parts.StartCluster(t, 3, "--faults"), rate, operations...)
+}
+
+func dropResponsesOf(t *testing.T, nodes []*parts.Node, rate float64, operations ...string) *faultyCluster {
 	c := &faultyCluster{Client: connect(t, nodes...), t: t, nodes: nodes, dropped: map[string]uint64{}, dropRate: rate}
 	for _, operation := range operations {
 		c.dropped[operation] = 0
@@ -110,11 +113,17 @@ func (c *faultyCluster) checkFaults() {
 
 // createQueue creates a queue with a deduplication window and the dead-letter queue "dead".
 func (c *faultyCluster) createQueue(name string, s client.Settings) {
+	c.createQueues([]string{name}, s)
+}
+
+func (c *faultyCluster) createQueues(names []string, s client.Settings) {
 	_, err := c.CreateQueue(c.t.Context(), "dead", client.Settings{})
 	must(c.t, err)
 	s.LeaseTimeoutSeconds, s.DedupWindowSeconds, s.DeadLetterQueue = new(leaseSeconds), new(86_400), new("dead")
-	_, err = c.CreateQueue(c.t.Context(), name, s)
-	must(c.t, err)
+	for _, name := range names {
+		_, err = c.CreateQueue(c.t.Context(), name, s)
+		must(c.t, err)
+	}
 }
 
 func (c *faultyCluster) stats(queue string) client.Stats {

@@ -102,7 +102,10 @@ var sized = map[string]func(n int) request{
 		r.headers = []string{"X-Filler", strings.Repeat("x", n-others)}
 		return r
 	},
-	"Messages per send batch":  func(n int) request { return post(queuePath+"/send-batch", `{"items":`+array(n, `{"payload":"x"}`)+`}`) },
+	"Messages per send batch": func(n int) request { return post(queuePath+"/send-batch", `{"items":`+array(n, `{"payload":"x"}`)+`}`) },
+	"Messages per wait": func(n int) request {
+		return post("/v1/spools/default/wait?waitSeconds=0", `{"items":`+array(n, `{"id":"1-1"}`)+`}`)
+	},
 	"`max` of a batch receive": func(n int) request { return post(fmt.Sprint(queuePath, "/recv-batch?max=", n), "") },
 	"Deduplication key":        func(n int) request { return post(sendPath, "x", "Spooler-Dedup-String", strings.Repeat("k", n)) },
 	"Spool or queue name":      func(n int) request { return put("/v1/spools/default/queues/"+strings.Repeat("q", n), "") },
@@ -120,6 +123,7 @@ var sized = map[string]func(n int) request{
 	"`maxRetries`":                      setting("maxRetries"),
 	"`dedupWindowSeconds`":              setting("dedupWindowSeconds"),
 	"`retentionSeconds`":                setting("retentionSeconds"),
+	"`resultRetentionSeconds`":          setting("resultRetentionSeconds"),
 	"`maxSeconds` of `retryBackoff`": func(n int) request {
 		return patch(fmt.Sprintf(`{"retryBackoff":{"initialSeconds":1,"maxSeconds":%d}}`, n))
 	},

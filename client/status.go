@@ -53,7 +53,7 @@ type Status struct {
 	Reason     string    `json:"reason,omitempty"`   // why its last attempt failed
 	NextID     string    `json:"nextId,omitempty"`   // its dead letter, its replacement, or the publish with which it was acked
 
-	Progress    []byte `json:"progressBase64,omitempty"` // the last report, until the message is acked or moved
+	Progress    []byte `json:"progressBase64,omitempty"` // the last report, until the message is acked
 	ResultBytes int    `json:"resultBytes,omitempty"`    // only in [Client.Results]
 
 	result        []byte

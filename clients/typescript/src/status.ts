@@ -98,7 +98,7 @@ export class Status<T = unknown> {
   readonly nextId?: string;
   /** Names the latest stage of a message that has not ended. */
   readonly resultToken?: string;
-  /** The last report, until the message is acked or moved. */
+  /** The last report, until the message is acked. */
   readonly progress?: Output;
   readonly #result: Output<T> | undefined;
 

@@ -374,7 +374,7 @@ groups:
         annotations:
           runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/capacity.md#set-quotas
           summary: "Spool {{ $labels.spool }} of {{ $labels.job }} has used {{ $value | humanizePercentage }} of its {{ $labels.cap }} quota"
-          description: "Requests that exceed the quota are rejected, and workers postpone the messages whose results find no room. Consume the backlog or raise the quota."
+          description: "Requests that exceed the quota are rejected, and workers postpone the messages whose next stages find no room. Consume the backlog, shorten the retention of results, or raise the quota."
 
       - alert: SpoolraftSubscriberFillsSpool
         expr: max by (job, spool, queue, cap) (spoolraft_subscriber_used_ratio) and on (job, spool, cap) spoolraft_spool_used_ratio > 0.8

@@ -113,7 +113,7 @@ func TestFindTellsEndingsApart(t *testing.T) {
 	s.ok("send q c")
 	s.ok("fail --reason declined " + s.lease("q"))
 	s.await("dead", func(c client.Counts) bool { return c.Total == 1 })
-	s.prints("find 2-3 --trail", "State failed", "Reason declined Next stage 1-1")
+	s.prints("find 2-3 --trail", "State failed", "Reason declined Next ID 1-1")
 
 	s.prints("queue get q", "Results 3 kept")
 	s.exits(exit.Done, "also removes kept", "", "queue purge q --tenant acme")

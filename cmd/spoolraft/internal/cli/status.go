@@ -88,5 +88,5 @@ func messageStatusRows(s client.Status) [][]string {
 	rows = optional(rows, "Failed by", s.FailedBy)
 	rows = optional(rows, "Reason", s.Reason)
 	rows = optional(rows, "Progress", string(s.Progress))
-	return optional(rows, "Next stage", s.NextID)
+	return optional(rows, "Next ID", s.NextID)
 }

@@ -141,6 +141,10 @@ func (a *author) patch(queue string, n int) (p fsm.Patch) {
 	if next := slices.Index(exploredQueues, queue) + 1; next < len(exploredQueues) && a.oneIn(2) {
 		p.To.DeadLetterQueue, p.To.DeadLetterExpired = exploredQueues[next], a.oneIn(2)
 	}
+	if since(a, fsm.Results, a.oneIn(2*n)) {
+		p.Set |= fsm.FieldResultRetention
+		p.To.ResultRetentionSeconds = a.seconds(0)
+	}
 	return p
 }
 
@@ -256,6 +260,13 @@ func (a *author) settle() fsm.Command {
 	switch c.Op {
 	case fsm.OpAck:
 		c.Late = a.oneIn(4)
+		if since(a, fsm.Results, a.oneIn(2)) {
+			c.Payload = a.payload(a.below(200))
+			if a.oneIn(3) {
+				return fsm.Command{Op: fsm.OpReport, Spool: a.spool, Token: a.token(sort, state), Payload: c.Payload}
+			}
+			c.HasResult = true
+		}
 	case fsm.OpNack:
 		c.Reason, c.DelaySeconds, c.HasDelay = reason, delay, delay > 0 || a.oneIn(4)
 	case fsm.OpRelease:
@@ -396,6 +407,7 @@ func (a *author) query() fsm.Query {
 		fsm.Query{Kind: fsm.QueryReasons, Queue: a.queue(), ByReason: sometimes(a, 2, fsm.ReasonFilter{Text: "R", Partial: true})},
 		fsm.Query{Kind: fsm.QueryTenants, Queue: a.queue(), Largest: a.oneIn(2)},
 		fsm.Query{Kind: fsm.QueryFind, Message: fsm.MessageID{Queue: token.Queue, Message: token.Message}},
+		fsm.Query{Kind: fsm.QueryFinished, Queue: a.queue(), Tenant: sometimes(a, 3, a.tenant()), Group: sometimes(a, 4, a.tenant()), Stage: sometimes(a, 3, fsm.StageSucceeded)},
 		fsm.Query{Kind: fsm.QueryFindKey, Key: a.key()},
 		fsm.Query{Kind: fsm.QueryMessages, Queue: a.queue(), Tenant: sometimes(a, 2, a.tenant()), Group: a.tenant(), AfterMessage: sometimes(a, 2, token.Message)},
 		a.search(), a.search(), a.search(),

@@ -33,11 +33,16 @@ const (
 // callers also use it to check that the cluster can commit a write.
 func (r *run) ensureQueues() error {
 	c := &client{run: r}
+	patch := fsm.Patch{
+		Set: fsm.FieldDedupWindow | fsm.FieldLeaseTimeout | fsm.FieldUnlimitedRetries,
+		To:  fsm.Settings{DedupWindowSeconds: 1800, LeaseTimeoutSeconds: leaseSeconds, UnlimitedRetries: true},
+	}
+	if r.Results {
+		patch.Set |= fsm.FieldResultRetention
+		patch.To.ResultRetentionSeconds = resultSeconds
+	}
 	for _, queue := range queues {
-		out := c.do(fsm.Command{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: queue, Patch: fsm.Patch{
-			Set: fsm.FieldDedupWindow | fsm.FieldLeaseTimeout | fsm.FieldUnlimitedRetries,
-			To:  fsm.Settings{DedupWindowSeconds: 1800, LeaseTimeoutSeconds: leaseSeconds, UnlimitedRetries: true},
-		}})[0]
+		out := c.do(fsm.Command{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: queue, Patch: patch})[0]
 		if out.Err != nil || out.Result.Code != fsm.CodeOK && out.Result.Code != fsm.CodeQueueExists {
 			return fmt.Errorf("a write fails with code %d (error: %v)", out.Result.Code, out.Err)
 		}
@@ -67,6 +72,9 @@ func startClients(r *run) *clients {
 		if r.reference.stepMs.Load() == 0 {
 			roles = append(roles, func(*client) { e.explore() })
 		}
+	}
+	if r.Results {
+		roles = append(roles, (*client).attend)
 	}
 	for i, work := range roles {
 		c := &client{run: r, dice: newDice(r.Seed, uint64(100*r.checks+i))}
@@ -240,7 +248,11 @@ func (c *client) read() (fsm.Stats, error) {
 // consume receives a few messages. It acks most, releases some, and lets some leases expire.
 func (c *client) consume() {
 	var acks, releases []*lease
-	for _, l := range c.receive(oneOf(c.dice, queues[0], queues[0], queues[0], queues[1]), 1+c.dice.below(6)) {
+	leases := c.receive(oneOf(c.dice, queues[0], queues[0], queues[0], queues[1]), 1+c.dice.below(6))
+	if c.run.Results {
+		c.work(leases)
+	}
+	for _, l := range leases {
 		switch c.dice.below(10) {
 		case 0:
 		case 1:
@@ -253,7 +265,11 @@ func (c *client) consume() {
 		c.run.ledger.releasing(releases)
 		c.do(settlements(fsm.OpRelease, releases)...)
 	}
+	c.addResults(acks)
 	c.ackAll(acks)
+	if c.run.Results && len(acks) > 0 && c.dice.oneIn(2) {
+		c.waitFor(acks[0].message)
+	}
 }
 
 // ackAll acks the leases, and retries until each ack has a result.
@@ -282,7 +298,11 @@ func (c *client) lease(receive fsm.Command) []*lease {
 
 // ackOnce makes one attempt to ack the leases, and returns those whose acks must be retried.
 func (c *client) ackOnce(leases []*lease) (open []*lease) {
+	c.run.ledger.acking(leases)
 	for i, out := range c.do(settlements(fsm.OpAck, leases)...) {
+		if result := leases[i].result; result != nil {
+			c.run.ledger.wrote(result, out)
+		}
 		if out.Err != nil {
 			open = append(open, leases[i])
 		} else if code := out.Result.Code; code == fsm.CodeOK || code == fsm.CodeDuplicate {
@@ -294,8 +314,7 @@ func (c *client) ackOnce(leases []*lease) (open []*lease) {
 
 func settlements(op fsm.Op, leases []*lease) (commands []fsm.Command) {
 	for _, l := range leases {
-		token := fsm.Token{Sort: fsm.Lease, Queue: l.id.Queue, Message: l.id.Message, Moves: l.moves}
-		commands = append(commands, fsm.Command{Op: op, Spool: fsm.DefaultSpool, Token: token, Repeatable: true})
+		commands = append(commands, l.command(op, l.result))
 	}
 	return commands
 }

@@ -148,12 +148,14 @@ func (r *run) thin(Step) {
 	c := &client{run: r}
 	r.operators.Go(func() {
 		_ = c.drainMirrors() // If this fails, there is only less to compact.
-		c.ackOnce(slices.DeleteFunc(c.receive(queues[0], fsm.MaxReceiveCount), func(l *lease) bool { return l.id.Message%4 == 0 }))
+		leases := slices.DeleteFunc(c.receive(queues[0], fsm.MaxReceiveCount), func(l *lease) bool { return l.id.Message%4 == 0 })
+		c.addResults(leases)
+		c.ackOnce(leases)
 	})
 }
 
 // backUp reads a backup from the machine. The backup must contain every message that was acknowledged
-// before it began and was never delivered. The node may always refuse the request. Only during faults
+// before it began and was never delivered, and every such result. The node may always refuse the request. Only during faults
 // may it abort the backup or leave payloads out.
 func backUp(m *machine, _ Step) {
 	r, p := m.run, m.running()
@@ -214,6 +216,9 @@ func readBackup(p *process) (payloads map[string]bool, leftOut int, err error) {
 			if message.Load() == nil { // The backup may have left the payload out.
 				payloads[message.Payload] = true
 			}
+		}
+		for output := range q.Outputs() {
+			payloads[output.Text.Payload] = true
 		}
 	}
 	return payloads, len(snapshot.LeftOut(state)), nil

@@ -68,6 +68,10 @@ func Generate(seed uint64) Schedule {
 		g.write("check")
 		oneOf(g.dice, lastRounds...)(g)
 	}
+	g.Results = newDice(seed, 21).oneIn(2) && !g.needsMounts() // Results would not fit on a small disk.
+	if g.Results && g.Voters >= 3 && g.FreeMiB == 1500 { // A follower with waiters catches up through a snapshot.
+		g.write("check; wait 1s; fill-quota follower; flood; await snapshot it 2s; check")
+	}
 	return g.Schedule
 }
 

@@ -52,12 +52,23 @@ type message struct {
 	uncertain    bool // An attempt to send the message had an unknown outcome.
 	refused      bool // Its only attempt was refused.
 	mirrored     bool // The first mirror has delivered it.
+	isOutput     bool // It is no message, but a result or a progress report.
+	cancelSent   bool
 	leases       []*lease
 	copies
+	outcome
 }
 
 func (m *message) acked() bool {
 	return slices.ContainsFunc(m.leases, func(l *lease) bool { return l.acked })
+}
+
+// loseTrack stops tracking the message's copies. The client may retry, and a retry's log entry is no proof of a copy,
+// because the state machine may drop it as a duplicate.
+func (m *message) loseTrack() {
+	m.uncertain = true
+	m.good = nil
+	m.logged = nil
 }
 
 // lease is one delivery of a message.
@@ -67,7 +78,20 @@ type lease struct {
 	moves           uint32 // the message's count of state changes, which orders its leases within a queue
 	fromMs, untilMs int64  // in log time
 	released        bool   // The client may have ended the lease early.
-	acked           bool
+	ackSent, acked  bool
+
+	progress, result *message // nil if the client sends none
+}
+
+// command returns a command that uses the lease. The output may be nil.
+func (l *lease) command(op fsm.Op, output *message) fsm.Command {
+	token := fsm.Token{Sort: fsm.Lease, Queue: l.id.Queue, Message: l.id.Message, Moves: l.moves}
+	c := fsm.Command{Op: op, Spool: fsm.DefaultSpool, Token: token, Repeatable: op != fsm.OpReport}
+	if output != nil {
+		c.Payload = output.payload
+		c.HasResult = op == fsm.OpAck
+	}
+	return c
 }
 
 func newLedger(violate func(rule, string, ...any)) *ledger {
@@ -108,11 +132,10 @@ func (l *ledger) allowStep(step time.Duration) {
 }
 
 // acknowledge records that a client was told that a message is stored.
-func (l *ledger) acknowledge(m *message, id fsm.MessageID) {
+func (l *ledger) acknowledge(m *message) {
 	if !m.acknowledged && len(m.fsynced) <= l.voters/2 {
 		l.violate(ruleFsync, "%s was acknowledged when %v of at least %d voters had fsynced it", m.name, m.fsynced, l.voters)
 	}
-	l.identify(m, id)
 	m.acknowledged = true
 }
 
@@ -135,20 +158,22 @@ func (l *ledger) sent(m *message, before counts, out fsm.Outcome) (retry bool) {
 	case errors.Is(out.Err, fsm.ErrUnknown) && m.acknowledged:
 		m.uncertain = true
 	case errors.Is(out.Err, fsm.ErrUnknown):
-		m.uncertain, m.good, m.logged = true, nil, nil // Stop tracking the message's copies. The client may retry, and a retry's log entry is no proof of a copy, because the state machine may drop it as a duplicate.
+		m.loseTrack()
 	case out.Err == nil && code == fsm.CodeOK:
 		if m.acknowledged {
 			l.violate(ruleKeys, "%s was acknowledged as %v, and its repeat was stored as %v", m.name, m.ids[0], out.Result.ID)
 		} else if out.Result.ID.Message <= before.added {
 			l.violate(ruleMessages, "%s got the id %v, although %d messages had been stored before it was sent", m.name, out.Result.ID, before.added)
 		}
-		l.acknowledge(m, out.Result.ID)
+		l.acknowledge(m)
+		l.identify(m, out.Result.ID)
 		return false
 	case out.Err == nil && code == fsm.CodeDuplicate:
 		if first {
 			l.violate(ruleKeys, "the first send of %s was called a duplicate of %v", m.name, out.Result.ID)
 		}
-		l.acknowledge(m, out.Result.ID)
+		l.acknowledge(m)
+		l.identify(m, out.Result.ID)
 		return false
 	case out.Err == nil && code == fsm.CodeDedupInFlight:
 		if !m.uncertain {
@@ -268,6 +293,10 @@ func (l *ledger) acked(acked *lease) {
 	}
 	l.seen.acked = max(l.seen.acked, l.acks)
 	l.checkLeases(acked.message)
+	l.ended(acked.message, fsm.StageSucceeded)
+	if acked.result != nil {
+		l.acknowledge(acked.result)
+	}
 }
 
 // close checks that every acknowledged message was delivered. The queues must have been
@@ -282,7 +311,7 @@ func (l *ledger) close() {
 		}
 		if len(m.leases) > 0 {
 			delivered++
-		} else if m.acknowledged {
+		} else if m.acknowledged && !m.isOutput {
 			l.violate(ruleMessages, "%s was acknowledged as %v, but never delivered", m.name, m.ids[0])
 		}
 	}

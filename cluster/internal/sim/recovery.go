@@ -42,7 +42,7 @@ func (r *run) settle() bool {
 	r.heal()
 	isQuiet := r.pauseClients() && r.endStep()
 	isAtRest := isQuiet && r.prepareQueues() && r.comeToRest()
-	ok := isAtRest && r.checkTenants()
+	ok := isAtRest && r.closeWaits() && r.checkTenants()
 	r.enlargeDisk()
 	r.slowed = false
 	var names []string
@@ -145,7 +145,7 @@ func (r *run) finish() {
 		return
 	}
 	auditor := &client{run: r}
-	if r.inTurn(auditor.drain, auditor.repeatAllKeys, auditor.auditTopic, r.converged) {
+	if r.inTurn(auditor.drain, auditor.repeatAllKeys, auditor.auditTopic, r.auditResults, r.converged) {
 		r.ledger.close()
 	}
 }

@@ -154,7 +154,15 @@ func (f *reference) checkQueryResult(q fsm.Query, got fsm.QueryResult, w *window
 	if w.fromMs <= atMs && atMs <= w.untilMs {
 		w.fromMs, w.untilMs = atMs, atMs
 	}
-	if !w.ever(func(m *model.Model) bool { return reflect.DeepEqual(m.Read(q), got) }) {
+	if !w.ever(func(m *model.Model) bool { return reflect.DeepEqual(withoutGroups(m.Read(q)), withoutGroups(got)) }) {
 		f.violate(ruleReads, "%s got %s, but the model began with %s", show(q), show(got), show(w.states[0].At(w.fromMs).Read(q)))
 	}
+}
+
+// withoutGroups clears the groups of finished messages, which a leader does not send to a follower.
+func withoutGroups(a fsm.QueryResult) fsm.QueryResult {
+	for i := range a.Finished {
+		a.Finished[i].Group = fsm.Fingerprint{}
+	}
+	return a
 }

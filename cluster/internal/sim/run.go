@@ -26,7 +26,9 @@ const (
 	ruleLeases   rule = "leases"   // The leases of a message do not overlap, and a message is never leased after its ack.
 	ruleReads    rule = "reads"    // Reads and sends are linearizable.
 	ruleSlots    rule = "slots"    // No tenant has more leases than its limit.
-	ruleWakes    rule = "wakes"    // A long poll is served as soon as its tenant falls below the lease limit.
+	ruleWakes    rule = "wakes"    // A long poll is served as soon as its tenant falls below the lease limit, and a wait is woken when its message ends.
+	ruleResults  rule = "results"  // A message ends once, and every later wait gets the result of the ack that removed it.
+	ruleReports  rule = "reports"  // Only a live lease changes a message's progress.
 	ruleBackup   rule = "backup"   // A backup has every message that was acknowledged before it.
 	ruleTime     rule = "time"     // The timestamps of log entries stay near the true time.
 	ruleStates   rule = "states"   // Nodes have the same state at the same index.
@@ -84,6 +86,7 @@ type run struct {
 	machines  []*machine
 	trigger   atomic.Pointer[trigger]
 	removals  sync.Map // the set of machines whose removal was requested
+	waits     sync.Map // the set of each open [resultWait]
 	operators sync.WaitGroup
 	polls     atomic.Int64 // numbers the receive keys of long polls
 	failure   atomic.Pointer[violation]

@@ -38,6 +38,7 @@ type Setup struct {
 	Mirrors       int           // the number of further queues that get each message of the producers, through a topic
 	TenantWorkers int           // the number of clients that send and receive in a queue with a lease limit per tenant
 	Explorers     int           // the number of clients that use every operation and option
+	Results       bool          // The producers' queues keep results, for which a further client waits.
 	TinyWork      int           // see [worklimit.Tiny]
 	Burst         int           // the bytes that the step "burst" sends at once
 	Mbit          int           // the bandwidth of each link in Mbit/s; 0 means no limit
@@ -64,6 +65,7 @@ func (s *Setup) flags() *flag.FlagSet {
 	f.IntVar(&s.Mirrors, "mirrors", 0, "")
 	f.IntVar(&s.TenantWorkers, "tenant-workers", 0, "")
 	f.IntVar(&s.Explorers, "explorers", 0, "")
+	f.BoolVar(&s.Results, "results", false, "")
 	f.IntVar(&s.TinyWork, "tiny-work", 0, "")
 	f.IntVar(&s.Burst, "burst", 2<<20, "")
 	f.IntVar(&s.Mbit, "mbit", 0, "")
@@ -102,7 +104,8 @@ func (s Schedule) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "cluster -seed %d -voters %d -link %v -fsync %v -producers %d -consumers %d -publishers %d -tenant-workers %d -think %v -payload %d -spill %d -free-mib %d -bolt=%v",
 		s.Seed, s.Voters, s.Link, s.Fsync, s.Producers, s.Consumers, s.Publishers, s.TenantWorkers, s.Think, s.Payload, s.Spill, s.FreeMiB, s.Bolt)
-	fmt.Fprintf(&b, " -mirrors %d -explorers %d -tiny-work %d -burst %d -mbit %d -tls=%v -rebuild=%s\n", s.Mirrors, s.Explorers, s.TinyWork, s.Burst, s.Mbit, s.TLS, s.Rebuild)
+	fmt.Fprintf(&b, " -mirrors %d -explorers %d -tiny-work %d -burst %d -mbit %d -tls=%v -results=%v -rebuild=%s\n",
+		s.Mirrors, s.Explorers, s.TinyWork, s.Burst, s.Mbit, s.TLS, s.Results, s.Rebuild)
 	for _, step := range s.Steps {
 		fmt.Fprintln(&b, step)
 	}

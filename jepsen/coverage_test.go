@@ -13,7 +13,7 @@ import (
 )
 
 // coverageLines is the number of failure modes in the table of COVERAGE.md.
-const coverageLines = 66
+const coverageLines = 71
 
 // testDirs maps the package names in the table to their directories.
 var testDirs = map[string]string{

@@ -27,6 +27,7 @@ var shortRuns = map[string]string{
 
 	"calls":        "--workload calls --faults kill-leader,drop-answers --time 8s --every 1s --rate 100 --seed 109 --patience 3m",
 	"revocation":   "--workload revocation --faults partition,kill --time 8s --every 1s --rate 100 --seed 108 --patience 3m",
+	"results":      "--workload results --faults kill-leader,partition --time 8s --every 1s --rate 100 --seed 110 --patience 3m",
 	"backlog":      "--workload backlog --backlog-mib 48 --time 8s --every 1s --rate 50 --seed 107 --patience 5m",
 	"sqs-standard": "--workload sqs-standard --faults kill-leader,drop-answers --time 8s --every 1s --rate 50 --seed 105 --patience 3m",
 	"sqs-fifo":     "--workload sqs-fifo --faults kill-leader,drop-answers --time 8s --every 1s --rate 50 --seed 106 --patience 3m",

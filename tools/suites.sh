@@ -202,7 +202,7 @@ fuzz) ## Each fuzz target for FUZZTIME (10s)
 crashpoints) ## A power loss after each disk operation of a node
   CRASHPOINTS=all long_test . -run TestCrashPoints ./cluster "$@" ;;
 faults) ## Each of FAULTS for FAULTTIME (20s), and a mass expiry with killed leaders
-  harness matrix --workloads mixed,delivery,revocation --faults "$faults" -- "${pace[@]}" "$@"
+  harness matrix --workloads mixed,delivery,revocation,results --faults "$faults" -- "${pace[@]}" "$@"
   results=$results-expiries
   harness run --workload expiries --faults kill-leader "${pace[@]}" "$@" | tee "$results.log"
   grep -q 'sends were proposed again' "$results.log" || { echo "No send met the mass expiry, so the run proves nothing." && exit 1; }

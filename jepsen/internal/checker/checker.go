@@ -106,6 +106,16 @@ func retrySafeCheckers(l *ledger) []checker {
 	return checkers
 }
 
+// resultCheckers returns the checkers for the workload that waits for results.
+func resultCheckers() []checker {
+	return []checker{
+		{"health", "phases", checkHealth},
+		{"results", "statuses", checkResults},
+		{"answers", "operations", checkResponses},
+		{"hashes", "comparisons", checkHashes},
+	}
+}
+
 // withoutIndex adapts a check that does not need the index to the signature of a checker.
 func withoutIndex(check func(*report)) func(*index, *report) {
 	return func(_ *index, r *report) { check(r) }
@@ -118,6 +128,8 @@ func Check(h *history.History) []Result {
 		checkers = retrySafeCheckers(newLedger(x))
 	} else if workload.UsesSQS(h.Header.Workload) {
 		checkers = sqsCheckers(x)
+	} else if h.Header.Workload == workload.Results {
+		checkers = resultCheckers()
 	}
 	var results []Result
 	for _, c := range checkers {

@@ -21,7 +21,7 @@ const (
 	Recv        Kind = "recv"
 	KeyedRecv   Kind = "keyed_recv"
 	OpenJob     Kind = "open_job"
-	Ack         Kind = "ack"
+	Ack         Kind = "ack" // its Payload is the result, if it has one
 	Nack        Kind = "nack"
 	Release     Kind = "release"
 	Fail        Kind = "fail"
@@ -30,6 +30,10 @@ const (
 	Inspect     Kind = "inspect"
 	Recover     Kind = "recover"
 	AckAndSend  Kind = "ack_and_send"
+	Report      Kind = "progress"
+	Wait        Kind = "wait"
+	SendAndWait Kind = "send_and_wait"
+	Cancel      Kind = "cancel"
 	QueueCreate Kind = "queue_create"
 	QueueUpdate Kind = "queue_update"
 	QueueDelete Kind = "queue_delete"
@@ -81,6 +85,7 @@ type Op struct {
 	Attempt    int    `json:"attempt,omitempty"`    // the attempt within that SDK call, starting at 1
 
 	Deliveries     []Delivery `json:"deliveries,omitempty"`
+	Statuses       []Status   `json:"statuses,omitempty"`
 	Outcome        Outcome    `json:"outcome"`
 	Status         int        `json:"status,omitempty"` // 0 if there was no response
 	ErrorKind      string     `json:"errorKind,omitempty"`
@@ -125,6 +130,8 @@ type Settings struct {
 	RetryBackoff     *Backoff   `json:"retryBackoff,omitempty"`
 	DeadLetterQueue  string     `json:"deadLetterQueue,omitempty"`
 	UnlimitedRetries bool       `json:"unlimitedRetries,omitempty"`
+
+	ResultRetentionSeconds int `json:"resultRetentionSeconds,omitempty"`
 }
 
 // RateLimit is a token bucket for deliveries. The zero value means no limit.

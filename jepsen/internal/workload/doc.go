@@ -11,6 +11,6 @@
 //   - A unit stops when the run ends, and may leave sends without a definite outcome. The workload's
 //     Finish step resolves them once the cluster is healthy again.
 //
-// The [RetrySafe] workloads differ: they repeat the identical request until its outcome is known, so a
+// The [RetrySafe] workloads and [Results] differ: they repeat the identical request until its outcome is known, so a
 // payload identifies a message instead of an attempt.
 package workload

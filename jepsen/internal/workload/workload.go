@@ -113,6 +113,7 @@ const (
 	Revocation = "revocation"
 	Expiries   = "expiries"
 	Calls      = "calls"
+	Results    = "results"
 
 	Delivery        = "delivery"
 	OrderedPipeline = "ordered-pipeline"
@@ -135,6 +136,7 @@ var about = []struct{ name, text string }{
 	{Revocation, "API keys that are created, used and revoked, and then tried at every node"},
 	{Expiries, "keyed sends to a spool that is far above its quota, until 150,000 messages expire at once (needs a minute to prepare)"},
 	{Calls, "sends without keys to a queue without a window, retried as named calls at other nodes"},
+	{Results, "jobs of one or two stages with progress, results and cancellations, for which senders wait at any node"},
 	{Delivery, "ordered groups of several tenants, backoff and dead letters with keyed receives and repeatable settlements, while queues are paused and jobs run"},
 	{OrderedPipeline, "100 ordered groups of several tenants that pass through three queues by repeatable ack-and-send; no lease may time out"},
 	{SQSStandard, "a standard queue and its dead-letter queue through the SQS API, with an SDK's retries and with reused invocation ids"},
@@ -178,6 +180,8 @@ func New(name string) (Workload, error) {
 		return expiries{newKeyedSend()}, nil
 	case Calls:
 		return &calls{}, nil
+	case Results:
+		return &results{}, nil
 	case Bulk:
 		return newBulk(), nil
 	case Backlog:

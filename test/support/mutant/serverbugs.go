@@ -180,6 +180,11 @@ var ServerBugs = []Bug{{
 	Rules: []string{"service"},
 	Edits: []Edit{{"cluster/internal/mesh/votes.go", "!m.electsSoonerWithout(id, own)", "(BUG || OLD)"}},
 }, {
+	Name: "ending-wakes-no-waiter", Breaks: "an entry that ends a message does not wake its waiters",
+	Run: "--workload results --nodes 1 --time 2s --seed 1", Checkers: []string{"results"},
+	Rules: []string{"wakes"},
+	Edits: []Edit{{"cluster/internal/replica/replica.go", "r.watchers.wake(ended)", unless}},
+}, {
 	Name: "entries-unchecked", Breaks: "log entries are read without verifying their checksums",
 	Run: "--workload bulk --faults bitflip-log --time 28s --every 2s --rate 10 --seed 1", Checkers: []string{"hashes", "log", "messages"},
 	Edits: []Edit{{"cluster/storage/logstore.go", "binary.BigEndian.Uint32(sum) != logSum(l)", disabled}},
@@ -392,6 +397,12 @@ var ServerBugs = []Bug{{
 	Rules: []string{"service"},
 	Edits: []Edit{{"cluster/internal/membership/change.go", "return healthy > voters/2", "OLD || BUG && voters > 0 && 2*healthy == voters"}},
 }, {
+	Name: "repeated-ack-drops-the-result", Breaks: "the repeat of an ack removes the result that the first attempt has stored",
+	Run: "--workload results --drop-responses 0.2 --time 4s --seed 1", Checkers: []string{"results"},
+	Rules: []string{"results", "backup"},
+	Edits: []Edit{{"fsm/settle_receipts.go", "key := c.receiptKey()", `OLD
+			if q, ok := m.queues.Get(c.Token.Queue); BUG && ok && c.HasResult && q.keepsResults() && m.receipts.has(key, m.nowMs) { q = m.own(q); q.archive.outputs.remove(c.Token.Message); m.done(sp, q) }`}},
+}, {
 	Name: "replaced-quorum-retires", Breaks: "a node without a leader retires for a restored node, although its quorum is intact",
 	Rules: []string{"restart"},
 	Edits: []Edit{
@@ -438,12 +449,25 @@ var ServerBugs = []Bug{{
 		{"cluster/internal/peer/receivesnapshot.go", "(has.Success || has.Term > s.Term)", disabled},
 	},
 }, {
+	Name: "snapshot-wakes-no-waiter", Breaks: "a node that installs a snapshot does not wake the waiters of the messages that have ended",
+	Rules: []string{"wakes"},
+	Edits: []Edit{{"cluster/internal/replica/replica.go", "r.watchers.wakeAll()", unless}},
+}, {
 	Name: "snapshot-without-keys", Breaks: "snapshots omit deduplication keys, and their hash is not verified",
 	Run: "--workload keyed-send --faults kill-all --time 15s --every 4s --rate 200 --snapshot-bytes 50000 --seed 1", Checkers: []string{"keys"},
 	Edits: []Edit{
 		{"fsm/snapshot_image.go", "for c := range s.q.claims.log.all {", "OLD if BUG { break }"},
 		{"fsm/snapshot_builder.go", "got != b.hash", disabled},
 	},
+}, {
+	Name: "snapshot-without-outputs", Breaks: "a snapshot leaves out results and progress",
+	Rules: []string{"restart", "states", "results", "reports", "backup"},
+	Edits: []Edit{{"snapshot/finished.go", "range q.Outputs() {", "OLD if BUG { break }"}},
+}, {
+	Name: "spilled-output-misplaced", Breaks: "a result or progress in a payload file is read from the place of the one before it",
+	Rules: []string{"results", "reports"},
+	Edits: []Edit{{"fsm/finished_status.go", "q.archive.outputs.pool.payloads.get(number, layout)", `OLD
+			if other, ok := q.archive.outputs.pool.storedAt(number - 1); BUG && ok && s.placed != nil { s.Output, s.placed = q.archive.outputs.pool.payloads.get(number-1, other) }`}},
 }, {
 	Name: "sqs-invocation-id-trusted", Breaks: "a send from a cloned process is taken for a retry, although its attempt number was seen before",
 	Run: "--workload sqs-standard --time 8s --rate 50 --seed 1", Checkers: []string{"accounting"},
@@ -462,6 +486,16 @@ var ServerBugs = []Bug{{
 	Edits: []Edit{{"cluster/internal/publish/router.go", "return r.load(ctx, r.cfg.Read, spool, topic)", `if BUG { old, _ := r.localFilters(ctx, spool, topic); f, err := r.load(ctx, r.cfg.Read, spool, topic); if old != nil && f != nil { f = &filters{version: f.version, all: old.all} }
 			return f, err }
 			OLD`}},
+}, {
+	Name: "stale-lease-reports", Breaks: "an earlier lease of a running message can replace its progress",
+	Run: "--workload results --nodes 1 --time 2s --seed 1", Checkers: []string{"results"},
+	Rules: []string{"reports"},
+	Edits: []Edit{{"fsm/settle.go", "x.moves != c.Token.Moves", "OLD && !(BUG && c.Op == OpReport)"}},
+}, {
+	Name: "stale-lease-stores-a-result", Breaks: "an earlier lease of a running message can ack it with a result",
+	Run: "--workload results --nodes 1 --time 2s --seed 1", Checkers: []string{"results"}, Quick: true,
+	Rules: []string{"results"},
+	Edits: []Edit{{"fsm/settle.go", "x.moves != c.Token.Moves", "OLD && !(BUG && c.HasResult)"}},
 }, {
 	Name: "stale-read", Breaks: "a leader serves reads without confirming its leadership, and steps down three seconds late",
 	Rules: []string{"reads", "requests"},
@@ -520,9 +554,18 @@ var ServerBugs = []Bug{{
 		{"cluster/internal/publish/router.go", "out.Err == nil && out.Result.Code == fsm.CodeStaleRoute", "OLD || BUG && errors.Is(out.Err, fsm.ErrUnknown)"},
 	},
 }, {
+	Name: "unreadable-output-looks-empty", Breaks: "a result or progress in a damaged payload file is returned empty instead of being fetched",
+	Rules: []string{"results", "reports"},
+	Edits: []Edit{{"cluster/internal/repair/unread.go", "s.Load() == nil", "OLD || BUG"}},
+}, {
 	Name: "votes-on-broken-connections", Breaks: "the requests of an election are lost on pooled connections to processes that have ended",
 	Rules: []string{"transfer"},
 	Edits: []Edit{{"cluster/internal/peer/transport.go", "repeats < maxPooled", disabled}},
+}, {
+	Name: "wait-skips-the-catch-up", Breaks: "a follower answers a wait before it has applied what the leader has",
+	Run: "--workload results --link-delay 5ms --fsync-delay 20ms --time 6s --seed 1", Checkers: []string{"results"},
+	Rules: []string{"results", "reports"},
+	Edits: []Edit{{"cluster/reads.go", "!n.awaitApplied(ctx, a.AppliedIndex)", disabled}},
 }, {
 	Name: "wrong-original", Breaks: "a duplicate gets the id of another message",
 	Run: "--workload keyed-send --nodes 1 --time 2s --rate 150 --seed 1", Checkers: []string{"keys"}, Quick: true,

@@ -68,11 +68,21 @@ func Generate(seed uint64) Schedule {
 		g.write("check")
 		oneOf(g.dice, lastRounds...)(g)
 	}
-	g.Results = newDice(seed, 21).oneIn(2) && !g.needsMounts() // Results would not fit on a small disk.
-	if g.Results && g.Voters >= 3 && g.FreeMiB == 1500 { // A follower with waiters catches up through a snapshot.
-		g.write("check; wait 1s; fill-quota follower; flood; await snapshot it 2s; check")
+	if newDice(seed, 21).oneIn(2) && !g.needsMounts() { // Results would not fit on a small disk.
+		g.keepResults(damagesPayloads)
 	}
 	return g.Schedule
+}
+
+// keepResults makes the queues keep results, and adds the rounds that the setup allows.
+func (g *generator) keepResults(damagesPayloads bool) {
+	g.Results = true
+	dropsLog := g.FreeMiB == 1500
+	if damagesPayloads { // Results are read before a node has noticed their damage.
+		g.write("check; thin; wait 3s; check; flip all; flip all; flip all; delete-file any; read-results")
+	} else if g.Voters >= 3 && dropsLog { // A follower with waiters catches up through a snapshot.
+		g.write("check; wait 2s; read-results; fill-quota follower; thin; mix 1s; await snapshot it 10s; check")
+	}
 }
 
 // explore adds explorers and a burst to a run that damages no payloads, and begins it with a lasting fault.

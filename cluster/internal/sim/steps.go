@@ -43,6 +43,7 @@ var verbs = map[string]verb{
 	"backup":        {"NODES", each(backUp)},
 	"move":          {"", (*run).move},
 	"thin":          {"", (*run).thin},
+	"read-results":  {"", func(r *run, _ Step) { _ = r.auditResults() }}, // Only the final audit requires that all have ended.
 
 	"start": {"NODES", each(func(m *machine, _ Step) { m.start() })},
 	"stop":  {"NODES", fault(func(m *machine, _ Step) { m.stop() })},

@@ -147,20 +147,24 @@ func (r *run) closeWaits() bool {
 	return r.failure.Load() == nil
 }
 
-// auditResults requires that every node has the result of every message. The queues must have been drained.
-func (r *run) auditResults() error {
+// auditResults has the status of every message checked at every node. It returns an error unless all have ended and are readable.
+func (r *run) auditResults() (failure error) {
 	if !r.Results {
 		return nil
 	}
 	for _, p := range r.processes() {
+		var waits []*resultWait
+		for _, m := range r.ledger.sentMessages() {
+			waits = append(waits, r.newWait(p, m))
+		}
 		if err := p.CatchUp(context.Background()); err != nil {
 			return err
 		}
-		for _, m := range r.ledger.sentMessages() {
-			if s, isChecked := r.look(r.newWait(p, m)); !isChecked || !s.Ended() {
-				return fmt.Errorf("%s cannot read the result of %s, which is in stage %d", p.machine.name, m.name, s.Stage)
+		for _, w := range waits {
+			if s, isChecked := r.look(w); !isChecked || !s.Ended() {
+				failure = fmt.Errorf("%s cannot read the result of %s, which is in stage %d", p.machine.name, w.message.name, s.Stage)
 			}
 		}
 	}
-	return nil
+	return failure
 }

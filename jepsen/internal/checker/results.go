@@ -112,7 +112,8 @@ func (j *job) checkOneEnding(r *report, e ending) {
 // checkLeaseIsLive verifies that a lease stores no report or result once a later lease of its message has been granted.
 func checkLeaseIsLive(x *index, r *report, o *history.Op) {
 	l := x.leases[o.TokenOp]
-	if l == nil || o.Outcome != history.OK {
+	storesOutput := o.Kind == history.Report || o.Kind == history.Ack
+	if l == nil || !storesOutput || o.Outcome != history.OK {
 		return
 	}
 	for _, later := range l.message.deliveries {

@@ -91,6 +91,12 @@ func TestResultStories(t *testing.T) {
 			s.output(40, 60, s.job(), history.Report, "half", 204)
 			s.recv(30, 50, "1-1", "a")
 		}, nil},
+		{"a release that is repeated after the next receive", func(s *story) {
+			lease := s.job()
+			s.settle(20, 30, lease, history.Release, 0)
+			s.recv(30, 50, "1-1", "a")
+			s.settle(60, 70, lease, history.Release, 204)
+		}, nil},
 		{"a report after the next receive", func(s *story) {
 			s.output(60, 70, s.job(), history.Report, "half", 204)
 			s.recv(30, 50, "1-1", "a")

@@ -189,8 +189,8 @@ func (s *spoolSample) report(ch series) {
 		name      string
 		used, cap uint64
 	}{
-		{"messages", s.stats.Total, s.Quotas.MaxMessages},
-		{"data_bytes", s.stats.DataBytes, s.Quotas.MaxDataBytes},
+		{"messages", s.stats.Total + s.stats.Finished, s.Quotas.MaxMessages},
+		{"data_bytes", s.stats.DataBytes + s.stats.OutputBytes, s.Quotas.MaxDataBytes},
 		{"dedup_keys", s.stats.DedupKeys, s.Quotas.MaxDedupKeys},
 		{"queues", s.queues, s.Quotas.MaxQueues},
 		{"schedules", s.schedules, s.Quotas.MaxSchedules},

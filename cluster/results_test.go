@@ -144,3 +144,16 @@ func TestAFullNodeTakesResultsUntilItsMemoryIsCritical(t *testing.T) {
 		wantResults(t, n, 0, 2)
 	})
 }
+
+func TestKeptResultsCountInTheMetricOfAQuota(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		n := newCluster(t, 1, nil).leader()
+		makeQueue(t, n, "q")
+		mustDo(t, n, fsm.Command{Op: fsm.OpSetQuotas, Quotas: fsm.Quotas{MaxMessages: 4, MaxDataBytes: uint64(8 * len(payloadOf(0)))}})
+		finishJobs(t, n, 0, 2)
+		got := gathered(t, n)
+		if messages, bytes := got["spool_used_ratio messages default"], got["spool_used_ratio data_bytes default"]; messages != 0.5 || bytes != 0.25 {
+			t.Errorf("the spool has used %v of its messages and %v of its bytes", messages, bytes)
+		}
+	})
+}

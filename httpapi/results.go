@@ -20,6 +20,8 @@ const (
 var (
 	problemMessageNotFound = &problem{status: 404, kind: "message_not_found",
 		message: "This spool has no such message, or the queue does not remember the deduplication key. Nothing was changed. Check the id, or the queue, the key and its window."}
+	problemNeedsResultToken = &problem{status: 403, outcome: "forbidden",
+		message: "An API key without the scope receive or peek can wait only with the result token of its send, and only a queue with resultRetentionSeconds issues one. The message was left alone. Check that setting, and wait with the token."}
 	problemResultUnreadable = &problem{status: 503, kind: "result_unreadable",
 		message: "No reachable node has a good copy of the message's result or progress. Nothing was changed. Retry when all nodes are up."}
 	problemDrainsResults = &problem{status: 409, kind: "results_kept",
@@ -53,7 +55,7 @@ func (c *request) queueKeepsResults() (bool, *problem) {
 // issuesResultTokens reports whether the messages that the request has sent get result tokens. This node may not
 // know a new queue yet, and a token that is not needed does no harm.
 func (c *request) issuesResultTokens() bool {
-	if readsAllResults := c.key.Scopes&(ScopePeek|ScopeReceive) != 0; readsAllResults || c.topic != "" {
+	if needsNoProof := c.key.Scopes&ScopeReceive != 0; needsNoProof || c.topic != "" {
 		return false
 	}
 	s := c.s.broker.QueueSettings(c.spool, c.queue)
@@ -63,6 +65,15 @@ func (c *request) issuesResultTokens() bool {
 
 func (c *request) resultToken(id fsm.MessageID) string {
 	return c.sealer.Seal(fsm.Token{Sort: fsm.ResultToken, Queue: id.Queue, Message: id.Message})
+}
+
+// nextRef returns what the next wait for a message should name. A key that may read every result gets no token,
+// because that would let it cancel a message that it has not sent.
+func (c *request) nextRef(id fsm.MessageID) string {
+	if c.key.Scopes&(ScopePeek|ScopeReceive) != 0 {
+		return format.ID(id)
+	}
+	return c.resultToken(id)
 }
 
 // refOf parses an id, a stable id or a result token. Only a token proves anything, so the others must pass authorize.
@@ -118,6 +129,13 @@ func cancelMessage(c *request) *problem {
 func (c *request) requireReceiveScope() *problem {
 	if c.key.Scopes&ScopeReceive == 0 {
 		return problemScope(ScopeReceive)
+	}
+	return nil
+}
+
+func (c *request) requireResultScope() *problem {
+	if c.requirePayloadScope() != nil {
+		return problemNeedsResultToken
 	}
 	return nil
 }

@@ -243,6 +243,24 @@ func TestASenderReadsAndCancelsOnlyItsOwnMessages(t *testing.T) {
 	}
 }
 
+func TestAKeyThatPeeksGetsTokensOnlyForItsOwnMessages(t *testing.T) {
+	s, _ := newDeliveryServer(t, keepsResults)
+	sendOne(t, s, headerDedupString, "theirs")
+	keys, err := ParseKeys(strings.NewReader("peek-key scopes=send,peek"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.anyKey = false
+	s.keys = newTestServer(t, s.broker, func(c *Config) { c.AnyKey, c.Keys = false, keys }).keys
+	post := func(path, body string) *httptest.ResponseRecorder {
+		return do(s, "POST", path, body, "Authorization", "Bearer peek-key")
+	}
+	theirs := statusesIn(t, post(spoolURL+"/wait?waitSeconds=0", `{"items":[{"queue":"orders","dedupString":"theirs"}]}`))[0].ResultToken
+	wantStatus(t, post(spoolURL+"/cancel?id="+theirs, ""), 403)
+	own := post(testQueue+"/send", "").Header().Get(headerResultToken)
+	wantStatus(t, post(spoolURL+"/cancel?id="+own, ""), 200)
+}
+
 func TestCancelFollowsAMessageOnEveryQueue(t *testing.T) {
 	for _, settings := range []string{keepsResults, "{}"} {
 		s, b := newDeliveryServer(t, settings)

@@ -148,7 +148,7 @@ func (c *request) itemOf(a *awaited) (out statusJSON, isFull bool) {
 		out = briefStatus(a.status.First, min(a.status.Stage, fsm.StageRunning))
 	}
 	if a.movedOn && !a.ended() {
-		out.ResultToken = c.resultToken(a.ref.ID)
+		out.ResultToken = c.nextRef(a.ref.ID)
 	}
 	return out, isFull
 }
@@ -158,7 +158,7 @@ func problemOfStatus(s *fsm.Status) *problem {
 	case fsm.CodeOK:
 		return nil
 	case fsm.CodeResultsDisabled:
-		return problemNoResults("The message " + format.ID(s.ID) + " belongs to the queue " + s.Queue + ", which keeps no results. It was left alone, and is processed as usual")
+		return problemNoResults("The message " + format.ID(s.ID) + " belongs to the queue " + s.Queue + ", which keeps no results. It was left alone")
 	}
 	return problemMessageNotFound
 }

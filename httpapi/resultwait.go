@@ -80,9 +80,9 @@ func (c *request) refOfItem(item *batch.Awaited) (fsm.Ref, *problem) {
 	case item.Err != nil:
 		return fsm.Ref{}, problemOfInput(item.Err)
 	case item.ID != "":
-		return c.refOf(item.ID, c.requirePayloadScope)
+		return c.refOf(item.ID, c.requireResultScope)
 	}
-	return fsm.Ref{Queue: item.Queue, Key: item.Key}, c.requirePayloadScope()
+	return fsm.Ref{Queue: item.Queue, Key: item.Key}, c.requireResultScope()
 }
 
 func sendAndWait(c *request) *problem {
@@ -124,7 +124,7 @@ func (c *request) respondStored(id fsm.MessageID) {
 	}
 	if out.State == stageNames[fsm.StageWaiting] || out.State == stageNames[fsm.StageRunning] {
 		out.Status = http.StatusAccepted
-		out.ResultToken = c.resultToken(all[0].ref.ID)
+		out.ResultToken = c.nextRef(all[0].ref.ID)
 		out.Message = "The message is stored and has not finished. To wait longer, send its resultToken as the id of an item to POST /v1/spools/" + c.spool + "/wait."
 	}
 	c.respondJSON(out.Status, out)

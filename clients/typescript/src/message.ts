@@ -51,7 +51,7 @@ export interface Sent {
   duplicate: boolean;
   /** How many queues a publish reached. It is absent for a repeat. */
   copies?: number;
-  /** Lets an API key that cannot read payloads wait for this message, or cancel it. */
+  /** Lets an API key without the scope receive wait for this message, or cancel it. */
   resultToken?: string;
 }
 

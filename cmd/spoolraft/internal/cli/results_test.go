@@ -1,12 +1,14 @@
 package cli
 
 import (
+	"bufio"
 	"context"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
@@ -49,6 +51,26 @@ func TestACommandsOutputIsItsResult(t *testing.T) {
 	if got := s.ok("send q full --wait"); got != string(make([]byte, 1<<20)) {
 		t.Errorf("the largest result has %d bytes", len(got))
 	}
+}
+
+func TestAFailedCommandsOutputIsPrinted(t *testing.T) {
+	t.Parallel()
+	s := newShell(t)
+	s.ok("queue create q --result-retention 1h")
+	s.ok("send q job")
+	printed, stdout := io.Pipe()
+	ctx, stop := context.WithCancel(t.Context())
+	ended := make(chan int, 1)
+	go func() {
+		defer stdout.Close()
+		ended <- Run(ctx, append(s.args("work q"), "--", "sh", "-c", "echo why; exit 65"), nil, stdout, io.Discard)
+	}()
+	time.AfterFunc(time.Minute, stop)
+	if line, err := bufio.NewReader(printed).ReadString('\n'); line != "why\n" {
+		t.Errorf("work printed %q: %v", line, err)
+	}
+	stop()
+	<-ended
 }
 
 func TestAServicesResponseIsItsResult(t *testing.T) {

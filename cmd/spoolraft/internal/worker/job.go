@@ -62,11 +62,15 @@ func (j workJob) result(ctx context.Context, d *client.Delivery) ([]byte, error)
 		return nil, notStarted(err)
 	}
 	defer out.pipe.Close()
-	j.stdout = out.pipe
-	if err := j.run(ctx, d); err != nil {
-		return nil, err
+	collecting := j
+	collecting.stdout = out.pipe
+	failure := collecting.run(ctx, d)
+	written, err := out.end()
+	if failure != nil {
+		_, _ = j.stdout.Write(written) // Many programs explain their failures there. The job has failed either way.
+		return nil, failure
 	}
-	return out.end()
+	return written, err
 }
 
 func notStarted(err error) error {

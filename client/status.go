@@ -121,6 +121,8 @@ func (e *UnsuccessfulError) Error() string {
 	s := e.Status
 	text := "message " + s.ID + " " + cmp.Or(whyNoResult[s.State], "has the state "+s.State)
 	switch {
+	case s.Reason == "" && s.FailedBy != "":
+		return text + " by " + s.FailedBy
 	case s.Reason == "":
 		return text
 	case s.State == StateFailed:

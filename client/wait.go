@@ -14,8 +14,12 @@ import (
 	"time"
 )
 
-// resultPoll is how long one request waits for messages to end.
-const resultPoll = 20 * time.Second
+// These say how long one request waits for messages to end. A message's first request is brief, so that a mistake, a
+// node that hangs and the reference with which to resume are soon known.
+const (
+	firstResultPoll = 2 * time.Second
+	resultPoll      = 20 * time.Second
+)
 
 // These say how many of its messages must have ended before a request returns.
 const (
@@ -48,7 +52,9 @@ func (c *Client) SendAndWait(ctx context.Context, queue string, m Message) (Stat
 	status, err := c.Wait(ctx, sent.Ref())
 	status.ID = sent.ID
 	if e, ok := errors.AsType[*Error](err); ok {
-		return status, gaveUp(e, 1, true)
+		stored := gaveUp(e, 1, true)
+		stored.Message = "The message " + sent.ID + " is stored, but the wait for it failed. " + e.Message
+		return status, stored
 	}
 	return status, err
 }
@@ -100,7 +106,7 @@ func (c *Client) WaitAll(ctx context.Context, refs []Ref) ([]Status, error) {
 	statuses := make([]Status, len(refs))
 	for i, a := range all {
 		if !a.ended && ctx.Err() != nil {
-			return nil, &WaitError{refs[i], ctx.Err()}
+			return nil, &WaitError{a.ref, ctx.Err()}
 		}
 		statuses[i] = a.status
 	}
@@ -128,8 +134,12 @@ func (c *Client) awaitPart(ctx context.Context, left []*awaited) error {
 
 // pollStatuses makes one long poll, and repeats it for as long as it fails temporarily.
 func (c *Client) pollStatuses(ctx context.Context, all []*awaited, until string) error {
+	wait := resultPoll
+	if slices.ContainsFunc(all, func(a *awaited) bool { return a.status.ID == "" }) {
+		wait = firstResultPoll
+	}
 	for {
-		err := c.askStatuses(ctx, all, until, resultPoll)
+		err := c.askStatuses(ctx, all, until, wait)
 		e, failed := errors.AsType[*Error](err)
 		if !failed {
 			return nil

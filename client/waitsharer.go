@@ -29,6 +29,7 @@ type waiter struct {
 
 	// The sharer's lock protects these.
 	request *waitRequest // nil between requests
+	resume  Ref          // what its latest request names
 	left    bool         // whether the caller has given up
 }
 
@@ -47,32 +48,33 @@ func (s *waitSharer) await(ctx context.Context, c *Client, ref Ref) (Status, err
 	case <-w.done:
 		return w.status, w.err
 	case <-ctx.Done():
-		s.leave(w)
-		return Status{}, &WaitError{ref, ctx.Err()}
+		return Status{}, &WaitError{s.leave(w), ctx.Err()}
 	}
 }
 
 // enqueue adds a waiter to the next request. The caller holds s.mu.
 func (s *waitSharer) enqueue(c *Client, w *waiter) {
 	w.request = nil
+	w.resume = w.ref
 	s.next = append(s.next, w)
 	if len(s.next) == 1 {
 		go s.startAfter(c, time.Duration(s.open-promptWaits)*waitPause)
 	}
 }
 
-// leave gives up on a waiter. The last one of a request cancels it.
-func (s *waitSharer) leave(w *waiter) {
+// leave gives up on a waiter, and returns the reference that resumes its wait. The last waiter of a request cancels it.
+func (s *waitSharer) leave(w *waiter) Ref {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	w.left = true
 	if w.request == nil {
-		return
+		return w.resume
 	}
 	w.request.callers--
 	if w.request.callers == 0 {
 		w.request.cancel()
 	}
+	return w.resume
 }
 
 // startAfter starts the requests of the waiters that have gathered by the end of a pause, which may be negative.

@@ -94,8 +94,8 @@ def test_a_keyed_repeat_gets_the_first_result(spool: Spool) -> None:
 
 @pytest.mark.parametrize(
     ("result", "reason"),
-    [("x" * (MAX_RESULT + 1), "the limit is 1048576"), (7, "not int"), ([object()], "JSON"), ("\ud800", "surrogates")],
-    ids=["large", "number", "object", "surrogate"],
+    [("x" * (MAX_RESULT + 1), "the limit is 1048576"), ({7}, "JSON"), ([object()], "JSON"), ("\ud800", "surrogates")],
+    ids=["large", "set", "object", "surrogate"],
 )
 def test_a_result_that_cannot_be_stored_fails_its_job_at_once(spool: Spool, result: object, reason: str) -> None:
     seen = []
@@ -180,7 +180,7 @@ def test_mistakes_are_named(spool: Spool) -> None:
     kept = client.send("q", "job")
     job = spool.receive()
     for call, error, text in [
-        (lambda: client.report(job, 0.5), TypeError, "the progress must be"),
+        (lambda: client.report(job, {0.5}), TypeError, "cannot hold the progress"),
         (lambda: client.report(job, "x" * (MAX_RESULT + 1)), ValueError, "the limit is"),
         (lambda: job.report("half"), RuntimeError, "Client.report"),
         (lambda: Settlement(job, "nack", result="x"), ValueError, "only to ack"),
@@ -190,7 +190,7 @@ def test_mistakes_are_named(spool: Spool) -> None:
         (lambda: client.status("99999-1"), spoolraft.Refused, "message_not_found"),
         (lambda: client.wait_all([kept, "99999-1"], timeout=15), spoolraft.Refused, "message_not_found"),
         (lambda: client.status(kept).data, Unsuccessful, "is still running"),
-        (lambda: client.send_and_wait("plain", "job"), spoolraft.Refused, "results_disabled"),
+        (lambda: client.send_and_wait("plain", "job"), spoolraft.OutcomeUnknown, "is stored.*results_disabled"),
         (lambda: client.report(spool.receive("plain"), "half"), spoolraft.Refused, "results_disabled"),
     ]:
         with pytest.raises(error, match=text):
@@ -209,8 +209,25 @@ def test_a_timeout_leaves_the_job_alone_and_the_wait_resumes(spool: Spool) -> No
     assert [status.text for status in client.wait_all(several.value.ref)] == ["job"]
 
 
+@slow
+def test_a_timeout_resumes_beyond_the_window_of_its_key(spool: Spool) -> None:
+    spool.client.send("q", "job", dedup_key="k")
+    with pytest.raises(WaitTimeout) as timeout:
+        spool.client.wait(DedupKey("q", "k"), timeout=5)
+    spool.client.update_queue("q", dedupWindowSeconds=0)
+    finish(spool, 1)
+    assert spool.client.wait(timeout.value.ref).text == "job"
+
+
+def test_a_result_may_be_any_json_value(spool: Spool) -> None:
+    for value, want in (0, 0), (False, False), ((1.5, "a"), [1.5, "a"]):
+        sent = spool.client.send("q", "job")
+        finish(spool, 1, lambda _, value=value: value)
+        assert spool.client.status(sent).data == want
+
+
 def test_a_request_that_nobody_awaits_is_aborted(spool: Spool, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("spoolraft._waiter.POLL_WAIT", 60)
+    monkeypatch.setattr("spoolraft._waiter.FIRST_POLL_WAIT", 60)
     client = spoolraft.AsyncClient(spool.nodes, "test", spool=spool.name)
     sent = spool.client.send("q", "job")
     with pytest.raises(TimeoutError):

@@ -3,7 +3,7 @@ import { Admin, type AnyPayloads, type CallOptions, type Name } from "./admin.js
 import { Batch } from "./batch.js";
 import { checkMs, checkOptions } from "./check.js";
 import { Delivery, type Reporter } from "./delivery.js";
-import { BatchError, leaseIsGone, requestError, SpoolraftError } from "./errors.js";
+import { BatchError, leaseIsGone, OutcomeUnknownError, requestError, SpoolraftError } from "./errors.js";
 import {
   type Encoded,
   encode,
@@ -19,7 +19,7 @@ import { sendThrough } from "./middleware.js";
 import { Receive } from "./receive.js";
 import type { Destination, Settle } from "./requests.js";
 import { ERROR_PAUSE, Failure, isTemporary } from "./retry.js";
-import { itemOf, type MessageRef, Status, UnsuccessfulError } from "./status.js";
+import { itemOf, type MessageRef, Status, UnfinishedError, UnsuccessfulError } from "./status.js";
 import { clamp, now, sleepUntil } from "./time.js";
 import { Waiter } from "./waiter.js";
 import { log } from "./worker/log.js";
@@ -139,7 +139,19 @@ export class Client<P extends object = AnyPayloads> extends Admin<P> {
     payload: P[Q],
     options?: SendOptions,
   ): Promise<Status<R>> {
-    return this.wait(await this.send(queue, payload, options), { signal: options?.signal });
+    const sent = await this.send(queue, payload, options);
+    try {
+      return await this.wait(sent, { signal: options?.signal });
+    } catch (cause) {
+      if (!(cause instanceof SpoolraftError) || cause instanceof UnfinishedError) throw cause;
+      const message = `The message ${sent.id} is stored, but the wait for it failed. ${cause.message}`;
+      throw new OutcomeUnknownError(message, {
+        status: cause.status,
+        kind: cause.kind,
+        details: { id: sent.id },
+        cause,
+      });
+    }
   }
 
   /**

@@ -7,6 +7,7 @@ import { itemOf, type MessageRef, Status, type StatusItem, UnfinishedError, type
 import { clearInterval, setImmediate, setInterval, setTimeout, TICK } from "./time.js";
 import type { Transport } from "./transport.js";
 
+const FIRST_POLL_WAIT = 2_000; // so that a mistake, a node that hangs and the reference with which to resume are soon known
 const POLL_WAIT = 20_000;
 const USUAL_REQUESTS = 16;
 const COLLECT_FOR = 2; // New waits are collected for this long for each request beyond the usual number.
@@ -26,6 +27,10 @@ class Awaited {
     private readonly signal: AbortSignal | undefined,
   ) {
     this.item = itemOf(ref);
+  }
+
+  get isNew(): boolean {
+    return this.#id === undefined;
   }
 
   update(item: StatusItem): void {
@@ -135,10 +140,11 @@ export class Waiter {
       end: () => (waits.every((wait) => wait.done) ? -Infinity : Infinity),
     });
     const items = waits.map((wait) => wait.item);
+    const waitMs = waits.some((wait) => wait.isNew) ? FIRST_POLL_WAIT : POLL_WAIT;
     const watch = setInterval(stillAwaited, TICK, waits);
     this.#open++;
     try {
-      return await transport.call(this.requests.wait(items, until, POLL_WAIT), pace);
+      return await transport.call(this.requests.wait(items, until, waitMs), pace);
     } finally {
       this.#open--;
       clearInterval(watch);

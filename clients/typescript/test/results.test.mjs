@@ -66,7 +66,7 @@ test("a queue without results ignores a return value, also if it loses the setti
   });
   await until(async () => (await stats()).ackedTotal === 2);
   assert.deepEqual([worker.errors, toJSON.mock.callCount(), (await stats()).nackedTotal], [[], 0, 0]);
-  await assert.rejects(client.sendAndWait("q", "x"), { kind: "results_disabled" });
+  await assert.rejects(client.sendAndWait("q", "x"), { name: "OutcomeUnknownError", kind: "results_disabled" });
 });
 
 test("a result is stored although the next handler blocks the event loop", async (t) => {

@@ -145,7 +145,7 @@ class AsyncClient:
     ) -> Status:
         end = _end(timeout)
         sent = await self._send(queue, payload, timeout=timeout, **fields)
-        return await run_on_loop(self.sync._wait(sent, end))
+        return await run_on_loop(self.sync._wait_for_sent(sent, end))
 
     async def _publish(self, topic: str, payload: Payload, *, timeout: float | None = None, **fields: Any) -> Sent:
         return await self._store(self.sync._requests.to_topic(topic), Message(payload, **fields), timeout)

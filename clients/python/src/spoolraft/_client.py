@@ -21,6 +21,7 @@ from ._messages import (
     Delivery,
     Inspected,
     Message,
+    Output,
     Payload,
     Sent,
     Settlement,
@@ -493,7 +494,14 @@ class Client:
         message = Message(payload, dedup_key, delay, attributes, group, traceparent, tenant, deliver_at, priority)
         end = _end(timeout)
         sent = yield from self._send(self._requests.to_queue(queue), message, timeout)
-        return (yield from self._wait(sent, end))
+        return (yield from self._wait_for_sent(sent, end))
+
+    def _wait_for_sent(self, sent: Sent, end: float) -> Steps[Status]:
+        try:
+            return (yield from self._wait(sent, end))
+        except Error as e:
+            message = f"The message {sent.id} is stored, but the wait for it failed. {e.message}"
+            raise OutcomeUnknown(message, e.status, e.kind, {"id": sent.id}) from e
 
     @blocking
     def wait(self, ref: Ref, *, timeout: float | None = None) -> Steps[Status]:
@@ -509,7 +517,7 @@ class Client:
         yield waiting
         if not (statuses := waiting.statuses()):
             name = ref.id if isinstance(ref, Sent) else ref
-            raise _timed_out(f"the message {name}, which was left alone", "wait", ref)
+            raise _timed_out(f"the message {name}, which was left alone", "wait", waiting.refs()[0])
         statuses[0].raise_if_unsuccessful()
         return statuses[0]
 
@@ -520,7 +528,7 @@ class Client:
         waiting = Waiting(self._waiter(), listed, "all", _end(timeout))
         yield waiting
         if len(statuses := waiting.statuses()) < len(listed):
-            raise _timed_out(f"{len(listed)} messages, which were left alone", "wait_all", listed)
+            raise _timed_out(f"{len(listed)} messages, which were left alone", "wait_all", waiting.refs())
         return statuses
 
     @blocking
@@ -703,7 +711,7 @@ class Client:
                 raise
 
     @blocking
-    def report(self, delivery: Delivery, progress: Payload, *, timeout: float | None = None) -> Steps[None]:
+    def report(self, delivery: Delivery, progress: Output, *, timeout: float | None = None) -> Steps[None]:
         """Stores the progress of a leased message, in place of its last report.
 
         It raises Cancelled if the lease has ended. If the cluster is down or full, it only logs a warning, after
@@ -711,12 +719,12 @@ class Client:
         """
         return self._report(delivery, progress, timeout)
 
-    def _report(self, delivery: Delivery, progress: Payload, timeout: float | None = None) -> Steps[None]:
+    def _report(self, delivery: Delivery, progress: Output, timeout: float | None = None) -> Steps[None]:
         end = _end(REPORT_FOR if timeout is None else timeout)
         return report(self._transport, self._requests, delivery, progress, end)
 
     @blocking
-    def ack(self, delivery: Delivery, *, result: Payload | None = None, timeout: float | None = None) -> Steps[None]:
+    def ack(self, delivery: Delivery, *, result: Output | None = None, timeout: float | None = None) -> Steps[None]:
         """Removes a processed message, and atomically stores its `result`. That needs a queue that keeps results."""
         return self._settle(Settlement(delivery, "ack", result=result), timeout)
 

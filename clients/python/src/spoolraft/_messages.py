@@ -21,6 +21,7 @@ from ._walkable import Walkable
 
 Json = dict[str, Any]
 Payload = bytes | str | dict[str, Any] | list[Any]
+Output = Payload | float | tuple[Any, ...]  # a result or a progress report
 SettleOp = Literal["ack", "nack", "release", "postpone", "fail", "discard"]
 
 MAX_REASON_BYTES = 256
@@ -113,7 +114,7 @@ class Delivery(Walkable):
     first_created_at: datetime | None = None
     raw_stable_id: str | None = field(default=None, repr=False)  # for tests that build their own deliveries
     priority: int = 0
-    reports: list[Payload] | None = field(default=None, repr=False, kw_only=True)  # collects progress, for tests
+    reports: list[Output] | None = field(default=None, repr=False, kw_only=True)  # collects progress, for tests
 
     @property
     def stable_id(self) -> str:
@@ -155,15 +156,15 @@ class Delivery(Walkable):
         if self._state.await_cancellation(seconds):
             raise Cancelled
 
-    def report(self, progress: Payload) -> None:
+    def report(self, progress: Output) -> None:
         """Stores a handler's progress, as `Client.report` does. It raises Cancelled if the handler should stop."""
         run(self._report(progress))
 
-    async def report_async(self, progress: Payload) -> None:
+    async def report_async(self, progress: Output) -> None:
         """Is like `report`, but does not block the event loop."""
         await _report_threads().run(self._report(progress), math.inf)
 
-    def _report(self, progress: Payload) -> Steps[None]:
+    def _report(self, progress: Output) -> Steps[None]:
         if self._state.report:
             yield from self._state.report(self, progress)
         elif self.reports is None:
@@ -189,7 +190,7 @@ class Settlement:
     op: SettleOp = "ack"
     delay: float | None = None
     reason: str | None = None
-    result: Payload | None = field(default=None, repr=False)
+    result: Output | None = field(default=None, repr=False)
 
     def __post_init__(self) -> None:
         if self.op not in ("ack", "nack", "release", "postpone", "fail", "discard"):
@@ -218,19 +219,25 @@ class Settlement:
 
 
 def encode_body(value: object, name: str) -> bytes:
-    body = serialize(value, name)
-    return body.encode() if isinstance(body, str) else body
+    """Encodes a result or a progress report, which unlike a payload may be any value that JSON can hold."""
+    if isinstance(value, bytes):
+        return value
+    try:
+        text = value if isinstance(value, str) else _PAYLOAD_ENCODER.encode(value)
+    except (TypeError, ValueError) as e:
+        raise TypeError(f"JSON cannot hold the {name}: {e}") from e
+    return text.encode()
 
 
-def serialize(payload: object, name: str = "payload") -> bytes | str:
+def serialize(payload: Payload) -> bytes | str:
     if isinstance(payload, (bytes, str)):
         return payload
     if not isinstance(payload, (dict, list)):
-        raise TypeError(f"the {name} must be bytes, str, dict or list, not {type(payload).__name__}; convert it first")
+        raise TypeError(f"the payload must be bytes, str, dict or list, not {type(payload).__name__}; convert it first")
     try:
         return _PAYLOAD_ENCODER.encode(payload)
     except (TypeError, ValueError) as e:
-        raise TypeError(f"JSON cannot hold the {name}, so nothing was sent: {e}") from e
+        raise TypeError(f"JSON cannot hold the payload, so nothing was sent: {e}") from e
 
 
 def check_seconds(name: str, value: float | None, *, zero: bool = False, infinite: bool = False) -> None:

@@ -5,7 +5,7 @@ from collections.abc import Awaitable
 
 from ._errors import Cancelled, Error, Permanent
 from ._log import warn
-from ._messages import Delivery, Payload, Settlement, encode_body
+from ._messages import Delivery, Output, Settlement, encode_body
 from ._requests import Requests
 from ._state import LEASE_GONE
 from ._steps import Steps
@@ -62,7 +62,7 @@ def instead_of(refused: Settlement, error: Error) -> Settlement | None:
     return None
 
 
-def report(transport: Transport, requests: Requests, delivery: Delivery, progress: Payload, end: float) -> Steps[None]:
+def report(transport: Transport, requests: Requests, delivery: Delivery, progress: Output, end: float) -> Steps[None]:
     delivery.raise_if_cancelled()
     request = requests.progress(delivery, encode_within_limit(delivery, progress, "progress"))
     try:

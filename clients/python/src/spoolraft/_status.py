@@ -19,7 +19,7 @@ _ID_OR_RESULT_TOKEN = re.compile(r"[0-9]+-[0-9]+|[0-9A-Fa-f-]{36}|A[w-z0-9_-][A-
 _ENDINGS = {
     "cancelled": "was cancelled",
     "replaced": "was replaced by a later one of its group",
-    "gone": "has ended, but its status was purged or is too old",
+    "gone": "has ended, but it was purged, its queue was deleted, or its status is too old",
     "waiting": "is still waiting",
     "running": "is still running",
 }

@@ -23,6 +23,7 @@ from ._threads import Pool, Task
 from ._transport import Failure, Pace, Transport
 from ._untraced import untraced
 
+FIRST_POLL_WAIT = 2  # so that a node that hangs and the reference with which to resume are soon known
 POLL_WAIT = 20
 EAGER_REQUESTS = 16  # so many may be open before new waits are collected
 COLLECT_PER_REQUEST = 0.002  # for how long they are collected, for each further one
@@ -34,6 +35,7 @@ type Until = Literal["any", "all"]
 class _Awaited:
     """One message of a wait."""
 
+    ref: Ref
     item: Json  # names it in the next request
     status: Status | None = None  # once it has ended
 
@@ -42,7 +44,7 @@ class Waiting(Member):
     """One caller's wait, for one message or, with `until="all"`, for any number."""
 
     def __init__(self, waiter: Waiter, refs: Sequence[Ref], until: Until, end: float) -> None:
-        self.awaited = [_Awaited(encode_ref(ref)) for ref in refs]
+        self.awaited = [_Awaited(ref, encode_ref(ref)) for ref in refs]
         self.until = until
         self.error: Exception | None = None
         self.has_left = False  # the caller has stopped waiting
@@ -68,6 +70,10 @@ class Waiting(Member):
     def is_over(self) -> bool:
         return self.error is not None or all(awaited.status for awaited in self.awaited)
 
+    def refs(self) -> list[Ref]:
+        """Returns what resumes the wait."""
+        return [awaited.ref for awaited in self.awaited]
+
     def statuses(self) -> list[Status]:
         """Returns those of the messages that have ended, or raises the error."""
         if self.error:
@@ -79,6 +85,7 @@ class Waiting(Member):
 class _Round:
     """One look at the messages of some waits. It takes one request, unless a wait has too many messages for that."""
 
+    seconds: int  # how long its request waits
     waits: set[Waiting] = field(default_factory=set)  # those whose callers have not left
     poll: Poll = field(default_factory=lambda: Poll(waits_on_loop=False))
     must_pause: bool = False  # an item has failed temporarily
@@ -106,7 +113,7 @@ class Waiter:
     def serving(self, waiting: Waiting) -> Iterator[None]:
         """Asks for the messages during the block. `wait_all` begins with a read, so that it finds mistakes at once."""
         try:
-            self._join([waiting], POLL_WAIT if waiting.until == "any" else 0)
+            self._join([waiting], FIRST_POLL_WAIT if waiting.until == "any" else 0)
             yield
         finally:
             self._leave(waiting)
@@ -135,17 +142,18 @@ class Waiter:
     def _round_for(self, until: Until, seconds: int) -> _Round:
         is_shared = until == "any"
         if is_shared and self._gathering and len(self._gathering.waits) < MAX_ITEMS:
+            self._gathering.seconds = min(self._gathering.seconds, seconds)
             return self._gathering
-        round = _Round()
+        round = _Round(seconds)
         collect_for = max(self._open - EAGER_REQUESTS, 0) * COLLECT_PER_REQUEST if is_shared else 0
-        self._pool.submit(Task(functools.partial(self._run, round, until, seconds, collect_for)))
+        self._pool.submit(Task(functools.partial(self._run, round, until, collect_for)))
         self._open += 1
         if is_shared:
             self._gathering = round
         return round
 
     @untraced()
-    def _run(self, round: _Round, until: Until, seconds: int, collect_for: float) -> None:
+    def _run(self, round: _Round, until: Until, collect_for: float) -> None:
         if collect_for:
             time.sleep(collect_for)
         with self._lock:
@@ -153,7 +161,7 @@ class Waiter:
             if self._gathering is round:
                 self._gathering = None
         try:
-            self._look(round, waits, until, seconds)
+            self._look(round, waits, until)
         except BaseException as e:
             for waiting in round.waits.copy():  # the others must not see the error of an abort
                 waiting.error = _own_copy(as_error(e))
@@ -167,11 +175,13 @@ class Waiter:
             time.sleep(ERROR_PAUSE)
         self._join(unfinished)
 
-    def _look(self, round: _Round, waits: Sequence[Waiting], until: Until, seconds: int) -> None:
+    def _look(self, round: _Round, waits: Sequence[Waiting], until: Until) -> None:
         def last_start() -> float:
             return math.inf if round.waits else 0
 
         unfinished = [(waiting, awaited) for waiting in waits for awaited in waiting.awaited if not awaited.status]
+        takes_turns = len(unfinished) > MAX_ITEMS  # a result must not expire while another part waits
+        seconds = min(round.seconds, FIRST_POLL_WAIT) if takes_turns else round.seconds
         for part in itertools.batched(unfinished, MAX_ITEMS, strict=False):
             if not round.waits:
                 return
@@ -186,7 +196,8 @@ class Waiter:
                     case Status(ended=True):
                         awaited.status = outcome
                     case Status(result_token=str(token)):
-                        awaited.item = {"id": token}
+                        awaited.ref = token
+                        awaited.item = encode_ref(token)
 
 
 def _own_copy(error: Error) -> Error:

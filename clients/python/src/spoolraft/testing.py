@@ -17,7 +17,7 @@ from . import _django
 from ._client import Client
 from ._errors import Cancelled, Error, NotNow, Permanent
 from ._log import describe
-from ._messages import Delivery, Json, Payload
+from ._messages import Delivery, Json, Output
 from ._results import ack_of, as_result
 from ._runner import NO_GENERATORS
 from ._test_server import server_url
@@ -43,7 +43,7 @@ class Attempt:
     result: object = None
 
     @property
-    def reports(self) -> list[Payload]:
+    def reports(self) -> list[Output]:
         return self.delivery.reports or []
 
 

@@ -193,7 +193,9 @@ class Backend(BaseTaskBackend):
                     raise
                 return dict(self.client.create_queue(queue, exist_ok=True, timeout=timeout, **settings)["settings"])
         except Refused as e:
-            if e.status == 403:
+            if e.kind == "retention_limit":
+                e.message += " Lower KEEP_RESULTS, or raise the spool's limit."
+            elif e.status == 403:
                 e.message += f" Looking up the queue {queue} needs the scope read, and creating it needs admin."
             raise
 

@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from django.db import connections, reset_queries, transaction
+from django.db.models import F
 
 from ..._django import close_connections
 from ..._log import describe, warn
@@ -129,8 +130,10 @@ class Relay:
         self._has_backlog = len(keys) == BATCH
         if not keys:
             return []
+        # A plain comparison would let MySQL lock rows through the index of due_at, and so out of order.
+        still_due = self._rows.alias(time_left=F("due_at") - now).filter(time_left__lte=0)
         with transaction.atomic(self._database):
-            claimed = [key for key in keys if due.filter(id=key).update(due_at=now + CLAIM_FOR)]
+            claimed = [key for key in keys if still_due.filter(id=key).update(due_at=now + CLAIM_FOR)]
         return sorted(self._rows.filter(id__in=claimed), key=lambda row: row.created_at)
 
     def _send(self, queue: str, messages: dict[Row, Message]) -> int:

@@ -49,9 +49,9 @@ The command's exit code settles the message:
   other  nack: the message is retried after a backoff, while it has retries left
 The end of the command's standard error is stored as the failure reason.
 
-If the queue keeps results, the command's standard output is not printed, but stored with the
-ack as the result. With --url, the body of a 2xx response is. A result that exceeds the limit
-of a payload fails the message without a retry.
+If the queue keeps results, the command's standard output is stored with the ack as the result,
+and is printed only if the command fails. With --url, the result is the body of a 2xx response.
+A result that exceeds the limit of a payload fails the message without a retry.
 
 The message is settled when the processes that the command started have ended too. Background
 jobs that the command did not wait for are stopped after --linger, and an exit with 0 then

@@ -294,7 +294,7 @@ func TestAKeyedRepeatGetsTheFirstResult(t *testing.T) {
 	if _, err := s.Wait(t.Context(), client.Ref{Queue: "q", Key: "other"}); !errors.Is(err, client.MessageNotFound) {
 		t.Errorf("an unknown key gave %v", err)
 	}
-	if _, err := s.WaitAll(t.Context(), []client.Ref{{Queue: "q", Key: key}, {ID: "1-999999"}}); !errors.Is(err, client.MessageNotFound) {
+	if _, err := s.WaitAll(t.Context(), []client.Ref{{Queue: "q", Key: key}, {ID: "999999-1"}}); !errors.Is(err, client.MessageNotFound) {
 		t.Errorf("an unknown id gave %v", err)
 	}
 }

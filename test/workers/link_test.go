@@ -37,7 +37,7 @@ type slowLink struct {
 }
 
 // startOnSlowLink starts a worker, and returns when a slow download has begun.
-func startOnSlowLink(s *site) (*slowLink, *process) {
+func startOnSlowLink(s *site, concurrency int) (*slowLink, *process) {
 	link := new(slowLink)
 	for _, order := range numbered(0, 6) {
 		link.orders = append(link.orders, order+strings.Repeat(".", 2000))
@@ -55,7 +55,7 @@ func startOnSlowLink(s *site) (*slowLink, *process) {
 			r.Body = trickle{r.Body, &link.fast}
 		}
 	})
-	worker := s.start("--concurrency", "16")
+	worker := s.start("--concurrency", strconv.Itoa(concurrency))
 	s.await("a slow download begins", func(c client.Counts) bool { return link.responses.Load() > 1 && c.AckedTotal > 0 })
 	return link, worker
 }
@@ -64,7 +64,7 @@ func startOnSlowLink(s *site) (*slowLink, *process) {
 // Every message must run once without a retry, and the worker must then ask for less.
 func slowDownload(t *testing.T, k kind, on target) {
 	s := newSite(t, k, on, client.Settings{LeaseTimeoutSeconds: new(15), MaxRetries: new(0)})
-	link, worker := startOnSlowLink(s)
+	link, worker := startOnSlowLink(s, 16)
 	outlastLeases([]longJob{{s, worker}})
 	link.fast.Store(true)
 	if stats := s.awaitIdle(); stats.Failed != 0 {
@@ -76,9 +76,14 @@ func slowDownload(t *testing.T, k kind, on target) {
 }
 
 // stopDuringDownload checks that a stopping worker releases a batch without waiting for its payloads.
-func stopDuringDownload(t *testing.T, k kind, on target) {
+func stopDuringDownload(t *testing.T, k kind, on target) { stopOnSlowLink(t, k, on, 16) }
+
+// stopDuringRefill checks the same for a receive that carries an ack, which a worker with one slot always makes.
+func stopDuringRefill(t *testing.T, k kind, on target) { stopOnSlowLink(t, k, on, 1) }
+
+func stopOnSlowLink(t *testing.T, k kind, on target, concurrency int) {
 	s := newSite(t, k, on, client.Settings{MaxRetries: new(0)})
-	_, worker := startOnSlowLink(s)
+	_, worker := startOnSlowLink(s, concurrency)
 	worker.stop()
 	if stats := s.stats(); stats.Pending != 0 || stats.Failed != 0 || stats.ReleasedTotal == 0 {
 		t.Errorf("the queue is %+v", stats.Stats)

@@ -52,7 +52,8 @@ func TestWorkers(t *testing.T) {
 				}
 				for name, scenario := range map[string]func(*testing.T, kind, target){
 					"invalid-lease": invalidLease, "idle-slots": idleSlots, "connections": connectionsAreReused,
-					"slow-download": slowDownload, "stop-during-download": stopDuringDownload, "cannot-work": cannotWork, "fatal": fatalMessage,
+					"slow-download": slowDownload, "stop-during-download": stopDuringDownload, "stop-during-refill": stopDuringRefill,
+					"cannot-work": cannotWork, "fatal": fatalMessage,
 					"hanging-tenant": hangingTenant, "hanging-first-job": hangingFirstJob, "urgent-first": urgentFirst,
 					"packet-loss": packetLoss, "gateway-error": gatewayError, "frozen": frozenDuringPoll, "short-freeze": shortFreeze,
 					"slow-jobs": slowJobsGetNothingAhead, "deleted-customer": deletedCustomer,

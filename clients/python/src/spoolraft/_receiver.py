@@ -74,9 +74,10 @@ class Receiver:
         key = _Key()
         stored = threading.Event()
         request = carrying(self._request(key, at_once, ahead, 0), acks, stored.set)
+        pace = Pace(self._client._transport, lambda: 0, FAILOVER_AFTER, end=self._download_end)
         deliveries = []
         with contextlib.suppress(BaseException):  # the acks take their own route, and the next poll reports the cause
-            deliveries = self._poll(request, key, Pace(self._client._transport, lambda: 0, FAILOVER_AFTER))
+            deliveries = self._poll(request, key, pace)
         if deliveries:
             jobs.start(deliveries, at_once)
         if key.in_doubt:
@@ -198,9 +199,9 @@ class Receiver:
         """If no node has ever responded, the address may be wrong, so the first failure is logged early."""
         transport, shutdown = self._client._transport, self._shutdown
         report_at = time.monotonic() + (REPORT_AFTER if failed or transport.met else ERROR_PAUSE)
-
-        def end() -> float:  # a download may be cut short, because its leases can be found again by their key
-            return shutdown.stopped_at + POLL_WAIT + FAILOVER_AFTER
-
         timeout = 2 * failed.timeout if failed and failed.timed_out else FAILOVER_AFTER
-        return Pace(transport, lambda: min(report_at, shutdown.stopped_at), timeout, end=end)
+        return Pace(transport, lambda: min(report_at, shutdown.stopped_at), timeout, end=self._download_end)
+
+    def _download_end(self) -> float:
+        """A shutdown cuts a download short, because its leases can be found again by their key."""
+        return self._shutdown.stopped_at + POLL_WAIT + FAILOVER_AFTER

@@ -289,7 +289,7 @@ export class Engine {
     const idle = Math.min(acks.length, this.#idle - this.#reserved);
     const demand = this.#prefetch.demand(idle, this.#held - acks.length, this.#batch.size);
     if (demand.count <= 0) return false;
-    const pace = this.#transport.pace({ lastStart: () => 0, firstTimeout: FAILOVER_AFTER });
+    const pace = this.#transport.pace({ lastStart: () => 0, end: () => this.#downloadEnd, firstTimeout: FAILOVER_AFTER });
     const receive = this.#newReceive();
     const result = await this.#poll(receive, { ...demand, waitMs: 0, acks }, pace);
     if (receive.inDoubt) void this.#recover(receive, demand.count);
@@ -328,10 +328,14 @@ export class Engine {
     const reportAt = now() + (failed || this.#transport.met ? REPORT_AFTER : ERROR_PAUSE);
     return this.#transport.pace({
       lastStart: () => Math.min(reportAt, this.#stoppedAt),
-      // A download may be cut short, because its leases can be found again by their key.
-      end: () => this.#stoppedAt + POLL_WAIT + FAILOVER_AFTER,
+      end: () => this.#downloadEnd,
       firstTimeout: failed?.timedOut ? 2 * failed.timeout : FAILOVER_AFTER,
     });
+  }
+
+  /** A shutdown cuts a download short, because its leases can be found again by their key. */
+  get #downloadEnd(): number {
+    return this.#stoppedAt + POLL_WAIT + FAILOVER_AFTER;
   }
 
   /** Has the leases renewed. It resolves once each is known to hold or to be lost, or when the shutdown begins. */

@@ -2,6 +2,7 @@
 
 import bisect
 import contextlib
+import functools
 import importlib
 import inspect
 import logging
@@ -10,7 +11,7 @@ import os
 import re
 import socket
 import uuid
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any, NoReturn
 
@@ -161,26 +162,39 @@ class Backend(BaseTaskBackend):
             "maxRetries": self._retries + CRASH_RETRIES,
             "dedupWindowSeconds": OUTBOX_DEDUP_WINDOW if self._uses_outbox else DEDUP_WINDOW,
         }
-        if self.supports_get_result:
-            settings["resultRetentionSeconds"] = self._result_retention
         for queue in sorted(self.queues):
-            self._create_queue(queue, timeout, **settings)
+            create = functools.partial(self._create_queue, queue, timeout, **settings)
+            if self.supports_get_result:
+                self._with_result_retention(create)
+            else:
+                create()
 
     @property
     def _result_retention(self) -> int:
         return min(math.ceil(self._keep_results.total_seconds()), LONGEST_RETENTION)
 
+    def _with_result_retention(self, change: Callable[..., object]) -> None:
+        """Creates or updates a queue with KEEP_RESULTS, or with the spool's limit if that is lower."""
+        try:
+            change(resultRetentionSeconds=self._result_retention)
+        except Refused as e:
+            if e.kind != "retention_limit":
+                raise
+            change(resultRetentionSeconds=e.details["maxSeconds"])
+
     def _keep_results_in(self, queue: str) -> None:
         """Only raises the retention, because lowering it would lose results."""
-        settings = self.client.get_queue(queue)["settings"]
-        if settings.get("resultRetentionSeconds", 0) < self._result_retention:
-            try:
-                self.client.update_queue(queue, resultRetentionSeconds=self._result_retention)
-            except Refused as e:
-                e.message += (
-                    f" KEEP_RESULTS needs resultRetentionSeconds={self._result_retention} on the queue {queue}."
-                )
+        seconds = self.client.get_queue(queue)["settings"].get("resultRetentionSeconds", 0)
+        if seconds >= self._result_retention:
+            return
+        try:
+            self._with_result_retention(functools.partial(self.client.update_queue, queue))
+        except Refused as e:
+            e.message += f" KEEP_RESULTS needs resultRetentionSeconds={self._result_retention} on the queue {queue}."
+            is_operators_choice = seconds > 0 and e.status == 403
+            if not is_operators_choice:
                 raise
+            warn("results are kept for only %d seconds: %s", seconds, e.message)
 
     def _create_queue(self, queue: str, timeout: float | None, **settings: Any) -> Json | None:
         """Returns the queue's settings, or None if it existed."""
@@ -193,9 +207,7 @@ class Backend(BaseTaskBackend):
                     raise
                 return dict(self.client.create_queue(queue, exist_ok=True, timeout=timeout, **settings)["settings"])
         except Refused as e:
-            if e.kind == "retention_limit":
-                e.message += " Lower KEEP_RESULTS, or raise the spool's limit."
-            elif e.status == 403:
+            if e.status == 403:
                 e.message += f" Looking up the queue {queue} needs the scope read, and creating it needs admin."
             raise
 

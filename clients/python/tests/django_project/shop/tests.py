@@ -184,6 +184,13 @@ class BackendTest(SpoolTest):
         backend.create_queues()
         assert self.spool.client.get_queue("tasks-dead")["settings"]["effectiveRetentionSeconds"] == limit
 
+    def test_results_stay_as_long_as_the_spool_allows(self) -> None:
+        self.set_quotas(maxRetentionSeconds=600)
+        self.spool.client.create_queue("mail")
+        backend.create_queues()
+        for queue in "default", "mail":
+            assert self.spool.client.get_queue(queue)["settings"]["resultRetentionSeconds"] == 600
+
     def test_a_manual_transaction_is_rejected(self) -> None:
         transaction.set_autocommit(False)
         self.addCleanup(transaction.set_autocommit, True)

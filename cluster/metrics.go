@@ -27,6 +27,9 @@ type nodeMetrics struct {
 	divergences      prometheus.Counter
 	dedupHits        *prometheus.CounterVec
 	clockOffset      prometheus.Gauge
+
+	// caughtUp says that a scrape has found the node ready. Until then, its state may be that of an old snapshot.
+	caughtUp atomic.Bool
 }
 
 func newNodeMetrics() *nodeMetrics {
@@ -210,7 +213,12 @@ func (c stateCollector) Collect(ch chan<- prometheus.Metric) {
 		gauge(descDamaged, 1, strings.ToValidUTF8(path, "?"))
 	}
 	c.members(gauge, flag)
-	c.queues(max(s.NowMs, c.n.NowMs()), ch) // s.NowMs, the time of the last log entry, may be old, because an idle cluster writes no entries.
+	if s.Serving || c.n.Ready() == nil {
+		c.n.metrics.caughtUp.Store(true)
+	}
+	if c.n.metrics.caughtUp.Load() {
+		c.queues(max(s.NowMs, c.n.NowMs()), ch) // s.NowMs, the time of the last log entry, may be old, because an idle cluster writes no entries.
+	}
 }
 
 func (c stateCollector) members(gauge func(*prometheus.Desc, float64, ...string), flag func(*prometheus.Desc, bool, ...string)) {

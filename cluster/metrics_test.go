@@ -44,6 +44,39 @@ func gathered(t *testing.T, n *Node) map[string]float64 {
 	return got
 }
 
+func TestARestartedNodeReportsNoCountsUntilItHasCaughtUp(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		c := newCluster(t, 3, nil)
+		makeQueue(t, c.leader(), "q")
+		mustDo(t, c.leader(), keyed("q", "k", "x"))
+		c.settled()
+		c.stopAll()
+
+		n := c.start("a")
+		for id := range gathered(t, n) {
+			if strings.HasPrefix(id, "spool_") || strings.HasPrefix(id, "queue") {
+				t.Errorf("without a quorum, the node reports %s", id)
+			}
+		}
+
+		c.start("b")
+		const series = "queue_sent_total q default"
+		await.Until(t, "the node reports its queue", func() bool {
+			sent, isReported := gathered(t, n)[series]
+			if isReported && sent != 1 {
+				t.Fatalf("%s is %v", series, sent)
+			}
+			return isReported
+		})
+
+		c.stop("b")
+		await.Until(t, "the node misses its quorum", func() bool { return n.Ready() != nil })
+		if gathered(t, n)[series] != 1 {
+			t.Error("a node that had caught up no longer reports its queue")
+		}
+	})
+}
+
 // The age of messages must keep growing while no client sends or receives.
 func TestMessagesGrowOldWithoutTraffic(t *testing.T) {
 	virtual(t, func(t *testing.T) {

@@ -33,6 +33,8 @@ var (
 	descAcked        = desc("spoolraft_queue_acked_total", "Acks since a queue was created.", "spool", "queue")
 	descExpired      = desc("spoolraft_queue_expired_total", "Messages that expired since a queue was created, by outcome: deleted or dead_lettered.", "spool", "queue", "outcome")
 	descBlocked      = desc("spoolraft_queue_blocked_seconds", "The longest time that a visible message has waited behind another of its ordered group, or 0 if a deliverable message has waited as long. It is absent without groups.", "spool", "queue")
+	descBlockedPart  = desc("spoolraft_queue_blocked_retention_ratio", "The fraction of a queue's retention that spoolraft_queue_blocked_seconds has reached, or 0 without a retention. It is absent without groups.", "spool", "queue")
+	descDeadLetters  = desc("spoolraft_queue_dead_letters", "Messages in a queue that another queue names as its dead-letter queue. It is absent for other queues.", "spool", "queue")
 	descConsumers    = desc("spoolraft_queue_waiting_receives", "Long polls that are waiting for a queue at all nodes. Only the leader reports it.", "spool", "queue")
 	descDemand       = desc("spoolraft_queue_demand_messages", "Messages of a queue that are leased or that more consumers could lease now. Only the leader reports it.", "spool", "queue")
 	descLastReceive  = desc("spoolraft_queue_last_receive_timestamp_seconds", "The Unix time of a queue's last delivery. It is absent before the first.", "spool", "queue")
@@ -47,12 +49,12 @@ var (
 		descSpoolDepth, descSpoolWaiting, descSpoolUsed, descSpoolFailedGroups, descSpoolDeadLetters, descSpoolStuck,
 		descSpoolExpired, descSpoolBlocked, descSpoolBlockedRatio, descSent, descAcked, descReplaced, descExpired, descBlocked,
 		descDepth, descOldest, descWaiting, descKeys, descPaused, descNacked, descConsumers, descLastReceive, descGroups, descDeadLettered, descStuck, descOmitted,
-		descTenants, descQuietWaiting, descDemand, descSpoolUnacked, descUnacked,
+		descTenants, descQuietWaiting, descDemand, descSpoolUnacked, descUnacked, descBlockedPart, descDeadLetters,
 	}
 )
 
 // maxQueuesReported limits how many queues have their own metrics, which bounds the number of time series.
-// Alerts use the spool metrics, which cover every queue.
+// Alerts fall back on the spool metrics, which cover every queue.
 const maxQueuesReported = 1000
 
 // queueSample holds the values that are reported for one queue in a metrics scrape.
@@ -69,6 +71,14 @@ type queueSample struct {
 	deadLetterQueue  string // the name of this queue's dead-letter queue
 	holdsDeadLetters bool   // another queue names this one as its dead-letter queue
 	stuck            uint64 // failed messages whose dead-letter queue is missing or draining
+}
+
+// blockedRatio returns the fraction of the retention for which a message has been blocked, or 0 without a retention.
+func (q *queueSample) blockedRatio() float64 {
+	if q.retentionMs == 0 {
+		return 0
+	}
+	return float64(q.blockedMs) / float64(q.retentionMs)
 }
 
 // spoolSample is the sum over a spool's queues.
@@ -165,9 +175,7 @@ func sumBySpool(image *fsm.Image, queues []*queueSample) map[string]*spoolSample
 		s.queues++
 		s.stuck += q.stuck
 		s.waitingMs, s.blockedMs = max(s.waitingMs, q.waitingMs), max(s.blockedMs, q.blockedMs)
-		if q.retentionMs > 0 {
-			s.blockedRatio = max(s.blockedRatio, float64(q.blockedMs)/float64(q.retentionMs))
-		}
+		s.blockedRatio = max(s.blockedRatio, q.blockedRatio())
 		if q.holdsDeadLetters {
 			s.deadLetters += q.stats.Total
 		}
@@ -228,6 +236,10 @@ func (q *queueSample) report(nowMs int64, ch series) {
 		ch.gauge(descGroups, float64(s.FailedGroups), q.spool, q.name, "failed")
 		ch.gauge(descGroups, float64(s.Groups-s.ReadyGroups-s.FailedGroups), q.spool, q.name, "busy")
 		ch.gauge(descBlocked, float64(q.blockedMs)/1000, q.spool, q.name)
+		ch.gauge(descBlockedPart, q.blockedRatio(), q.spool, q.name)
+	}
+	if q.holdsDeadLetters {
+		ch.gauge(descDeadLetters, float64(s.Total), q.spool, q.name)
 	}
 	if s.Tenants > 0 {
 		ch.gauge(descTenants, float64(s.Tenants), q.spool, q.name)

@@ -92,7 +92,7 @@ func TestDeliveryMetrics(t *testing.T) {
 		makeQueue(t, n, "dead")
 		await.Until(t, "the message is dead-lettered", func() bool { return gathered(t, n)["queue_dead_lettered_total q default"] == 1 })
 		expect("after the move", map[string]float64{
-			"spool_stuck_dead_letters default": 0, "spool_dead_letters default": 1, "spool_failed_groups default": 0, "queue_groups q default ready": 1,
+			"spool_stuck_dead_letters default": 0, "spool_dead_letters default": 1, "queue_dead_letters dead default": 1, "spool_failed_groups default": 0, "queue_groups q default ready": 1,
 		})
 	})
 }

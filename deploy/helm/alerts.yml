@@ -292,50 +292,61 @@ groups:
           description: "Our clients retry them safely, as can any send with a deduplication key. Other sends may have been lost, or duplicated by a retry. Look for elections and slow disks."
 
       - alert: SpoolraftMessagesFailed
-        expr: max by (job, spool) (spoolraft_spool_messages{state="failed"}) > 0
+        # This and the following alerts fire for each queue, so that a forgotten one hides no other.
+        # The spool's series stands in for queues that have none of their own.
+        expr: |
+          max by (job, spool, queue) (spoolraft_queue_messages{state="failed"}) > 0
+          or on (job, spool) max by (job, spool) (spoolraft_spool_messages{state="failed"}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/guides/retries-and-dead-letters.md#recover-failed-messages
-          summary: "{{ $value | humanize }} messages have failed in spool {{ $labels.spool }} of {{ $labels.job }}"
-          description: "They stay until they are recovered or discarded, unless their queue has a retention. The console shows their queues and failure reasons."
+          summary: "{{ $value | humanize }} messages have failed in {{ with $labels.queue }}queue {{ . }} of {{ end }}spool {{ $labels.spool }} of {{ $labels.job }}"
+          description: "They stay until they are recovered or discarded, unless their queue has a retention. The console shows their failure reasons."
 
       - alert: SpoolraftMessagesDeadLettered
-        expr: max by (job, spool) (spoolraft_spool_dead_letters) > 0
+        expr: |
+          max by (job, spool, queue) (spoolraft_queue_dead_letters) > 0
+          or on (job, spool) max by (job, spool) (spoolraft_spool_dead_letters) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
           runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/guides/retries-and-dead-letters.md#redrive
-          summary: "{{ $value | humanize }} messages are in the dead-letter queues of spool {{ $labels.spool }} of {{ $labels.job }}"
+          summary: "{{ $value | humanize }} dead letters are in {{ with $labels.queue }}queue {{ . }} of {{ end }}spool {{ $labels.spool }} of {{ $labels.job }}"
           description: "Read their failure reasons in the console, fix the cause, and redrive or discard them."
 
       - alert: SpoolraftDeadLetterQueueUnavailable
-        expr: max by (job, spool) (spoolraft_spool_stuck_dead_letters) > 0
+        expr: |
+          max by (job, spool, queue) (spoolraft_queue_stuck_dead_letters) > 0
+          or on (job, spool) max by (job, spool) (spoolraft_spool_stuck_dead_letters) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
           runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#spoolraftdeadletterqueueunavailable
-          summary: "{{ $value | humanize }} failed messages in spool {{ $labels.spool }} of {{ $labels.job }} cannot move to their dead-letter queue"
-          description: "The dead-letter queue is missing or draining. Create it again or change the `deadLetterQueue` setting. `spoolraft_queue_stuck_dead_letters` names the source queues."
+          summary: "{{ $value | humanize }} failed messages in {{ with $labels.queue }}queue {{ . }} of {{ end }}spool {{ $labels.spool }} of {{ $labels.job }} cannot move to their dead-letter queue"
+          description: "The dead-letter queue is missing or draining. Create it again or change the `deadLetterQueue` setting."
 
       - alert: SpoolraftGroupBlocked
-        expr: max by (job, spool) (spoolraft_spool_failed_groups) > 0
+        expr: |
+          max by (job, spool, queue) (spoolraft_queue_groups{state="failed"}) > 0
+          or on (job, spool) max by (job, spool) (spoolraft_spool_failed_groups) > 0
         for: 1m # with a dead-letter queue, a group is blocked only for a moment
         labels: {severity: warning}
         annotations:
           runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/guides/ordered-groups.md#when-a-message-fails
-          summary: "{{ $value | humanize }} ordered groups in spool {{ $labels.spool }} of {{ $labels.job }} are blocked by a failed message"
-          description: "Later messages of these groups wait until the failed one is recovered or discarded. The console shows the queues and failure reasons."
+          summary: "{{ $value | humanize }} ordered groups in {{ with $labels.queue }}queue {{ . }} of {{ end }}spool {{ $labels.spool }} of {{ $labels.job }} are blocked by a failed message"
+          description: "Later messages of these groups wait until the failed one is recovered or discarded. The console shows the failure reasons."
 
       - alert: SpoolraftGroupStalled
         expr: |
-          max by (job, spool) (spoolraft_spool_blocked_seconds) > 3600
-          or max by (job, spool) (spoolraft_spool_blocked_seconds and spoolraft_spool_blocked_retention_ratio > 0.25)
+          max by (job, spool, queue) (spoolraft_queue_blocked_seconds > 3600 or spoolraft_queue_blocked_seconds and spoolraft_queue_blocked_retention_ratio > 0.25)
+          or on (job, spool)
+          max by (job, spool) (spoolraft_spool_blocked_seconds > 3600 or spoolraft_spool_blocked_seconds and spoolraft_spool_blocked_retention_ratio > 0.25)
         labels: {severity: warning}
         annotations:
           runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#spoolraftgroupstalled
-          summary: "A message in spool {{ $labels.spool }} of {{ $labels.job }} has been blocked in its ordered group for {{ $value | humanizeDuration }}"
-          description: "An earlier message keeps failing, is delayed or is slow, and the messages behind it wait. `spoolraft_queue_blocked_seconds` names the queue."
+          summary: "A message in {{ with $labels.queue }}queue {{ . }} of {{ end }}spool {{ $labels.spool }} of {{ $labels.job }} has been blocked in its ordered group for {{ $value | humanizeDuration }}"
+          description: "An earlier message keeps failing, is delayed or is slow, and the messages behind it wait."
 
       - alert: SpoolraftMessagesExpired
         # The metric falls when a queue is deleted, which increase() would mistake for a reset.
@@ -350,22 +361,27 @@ groups:
           description: "Their retention ended before a consumer acked them. `spoolraft_queue_expired_total` names the queues. To keep such messages, remove the retention, or add a dead-letter queue with `deadLetterExpired`."
 
       - alert: SpoolraftBacklogOld
-        expr: max by (job, spool) (spoolraft_spool_waiting_seconds) > 3600
+        expr: |
+          max by (job, spool, queue) (spoolraft_queue_waiting_seconds) > 3600
+          or on (job, spool) max by (job, spool) (spoolraft_spool_waiting_seconds) > 3600
         for: 5m
         labels: {severity: warning}
         annotations:
           runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/troubleshooting.md#messages-are-not-delivered
-          summary: "A message in spool {{ $labels.spool }} of {{ $labels.job }} has waited {{ $value | humanizeDuration }} for a consumer"
-          description: "Its queue is paused or has too few consumers, or messages with a higher priority keep passing it. `spoolraft_queue_waiting_seconds` and the console show which queue it is."
+          summary: "A message in {{ with $labels.queue }}queue {{ . }} of {{ end }}spool {{ $labels.spool }} of {{ $labels.job }} has waited {{ $value | humanizeDuration }} for a consumer"
+          description: "Its queue is paused or has too few consumers, or messages with a higher priority keep passing it."
 
       - alert: SpoolraftNothingAcked
-        expr: max by (job, spool) (spoolraft_spool_unacked_seconds) > 1800 # twice what the default retries of a worker span
+        # The limit is twice what the default retries of a worker span.
+        expr: |
+          max by (job, spool, queue) (spoolraft_queue_unacked_seconds) > 1800
+          or on (job, spool) max by (job, spool) (spoolraft_spool_unacked_seconds) > 1800
         for: 5m
         labels: {severity: warning}
         annotations:
           runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#spoolraftnothingacked
-          summary: "A queue in spool {{ $labels.spool }} of {{ $labels.job }} has delivered for {{ $value | humanizeDuration }} without an ack"
-          description: "Its consumers fail, release or lose every message. `spoolraft_queue_unacked_seconds` names the queue, and the console shows the failure reasons. Raise the threshold if jobs take longer than that."
+          summary: "{{ with $labels.queue }}Queue {{ . }}{{ else }}A queue{{ end }} in spool {{ $labels.spool }} of {{ $labels.job }} has delivered for {{ $value | humanizeDuration }} without an ack"
+          description: "Its consumers fail, release or lose every message. The console shows the failure reasons. Raise the threshold if jobs take longer than that."
 
       - alert: SpoolraftSpoolNearlyFull
         expr: max by (job, spool, cap) (spoolraft_spool_used_ratio) > 0.9

@@ -116,9 +116,44 @@ tests:
           - exp_labels: {severity: warning, job: spoolraft, spool: default}
             exp_annotations:
               runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/guides/retries-and-dead-letters.md#redrive
-              summary: 1 messages are in the dead-letter queues of spool default of spoolraft
+              summary: 1 dead letters are in spool default of spoolraft
               description: Read their failure reasons in the console, fix the cause, and redrive or discard them.
       - {eval_time: 4m, alertname: SpoolraftMessagesDeadLettered}
+
+  - name: a forgotten queue does not hide the next one of its spool
+    interval: 1m
+    input_series:
+      - {series: 'spoolraft_spool_messages{job="spoolraft", instance="a", spool="default", state="failed"}', values: 1x30}
+      - {series: 'spoolraft_queue_messages{job="spoolraft", instance="a", spool="default", queue="old", state="failed"}', values: 1x30}
+      - {series: 'spoolraft_queue_messages{job="spoolraft", instance="a", spool="default", queue="new", state="failed"}', values: 0x10 1x20}
+      - {series: 'spoolraft_spool_dead_letters{job="spoolraft", instance="a", spool="default"}', values: 1x30}
+      - {series: 'spoolraft_queue_dead_letters{job="spoolraft", instance="a", spool="default", queue="old"}', values: 1x30}
+      - {series: 'spoolraft_queue_dead_letters{job="spoolraft", instance="a", spool="default", queue="new"}', values: 0x10 1x20}
+      - {series: 'spoolraft_spool_stuck_dead_letters{job="spoolraft", instance="a", spool="default"}', values: 1x30}
+      - {series: 'spoolraft_queue_stuck_dead_letters{job="spoolraft", instance="a", spool="default", queue="old"}', values: 1x30}
+      - {series: 'spoolraft_queue_stuck_dead_letters{job="spoolraft", instance="a", spool="default", queue="new"}', values: 0x10 1x20}
+      - {series: 'spoolraft_spool_failed_groups{job="spoolraft", instance="a", spool="default"}', values: 1x30}
+      - {series: 'spoolraft_queue_groups{job="spoolraft", instance="a", spool="default", queue="old", state="failed"}', values: 1x30}
+      - {series: 'spoolraft_queue_groups{job="spoolraft", instance="a", spool="default", queue="new", state="failed"}', values: 0x10 1x20}
+      - {series: 'spoolraft_spool_blocked_seconds{job="spoolraft", instance="a", spool="default"}', values: 4000x30}
+      - {series: 'spoolraft_queue_blocked_seconds{job="spoolraft", instance="a", spool="default", queue="old"}', values: 4000x30}
+      - {series: 'spoolraft_queue_blocked_seconds{job="spoolraft", instance="a", spool="default", queue="new"}', values: 0x10 4000x20}
+      - {series: 'spoolraft_spool_waiting_seconds{job="spoolraft", instance="a", spool="default"}', values: 4000x30}
+      - {series: 'spoolraft_queue_waiting_seconds{job="spoolraft", instance="a", spool="default", queue="old"}', values: 4000x30}
+      - {series: 'spoolraft_queue_waiting_seconds{job="spoolraft", instance="a", spool="default", queue="new"}', values: 0x10 4000x20}
+      - {series: 'spoolraft_spool_unacked_seconds{job="spoolraft", instance="a", spool="default"}', values: 4000x30}
+      - {series: 'spoolraft_queue_unacked_seconds{job="spoolraft", instance="a", spool="default", queue="old"}', values: 4000x30}
+      - {series: 'spoolraft_queue_unacked_seconds{job="spoolraft", instance="a", spool="default", queue="new"}', values: 0x10 4000x20}
+    promql_expr_test:
+      - expr: count by (queue) (ALERTS{alertstate="firing"})
+        eval_time: 9m
+        exp_samples:
+          - {labels: '{queue="old"}', value: 7}
+      - expr: count by (queue) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{queue="old"}', value: 7}
+          - {labels: '{queue="new"}', value: 7}
 
   - name: a waiting Kafka partition alerts, unless the outage is short
     interval: 1m

@@ -54,7 +54,7 @@ func TestEveryPanelHasDataAndEveryAlertEvaluates(t *testing.T) {
 		}
 	}
 	prometheus.await(t, "the alerts", prometheus.evaluated)
-	prometheus.awaitData(t, "an alert over what the load leaves behind", `ALERTS{alertname="SpoolraftMessagesFailed", spool="default"}`)
+	prometheus.awaitData(t, "an alert over what the load leaves behind", `ALERTS{alertname="SpoolraftMessagesFailed", spool="default", queue="orders"}`)
 
 	now, err := c.Cluster(t.Context())
 	if err != nil {
@@ -92,6 +92,7 @@ func load(ctx context.Context, c *client.Client, nodes []string) {
 			_, _ = c.Send(ctx, queue, client.Message{Payload: []byte("two lamps"), Key: key})
 			deliver(nodes[i%len(nodes)], key)
 		}
+		_, _ = c.SendBatch(ctx, "missing", []client.Message{{Payload: []byte("refused")}})
 		if d, err := c.Receive(ctx, queue, 0); err == nil && d != nil {
 			switch {
 			case i%20 == 0:

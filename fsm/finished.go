@@ -75,6 +75,7 @@ type finishedRow = [11]uint64
 // archive holds what a queue keeps of its finished messages, and the outputs of all its messages.
 type archive struct {
 	retentionMs int64                            // the setting or the spool's limit, whichever is lower
+	sinceMs     int64                            // the queue's last receive before it got the setting
 	rows        table.Table[finishedRow, string] // by message number
 	byGroup     table.Table[[3]uint64, struct{}] // see [Finished.placeInGroup]
 	byAge       timeline                         // by [Finished.KeptFromMs]
@@ -87,11 +88,11 @@ func (a *archive) fork(epoch uint64) *archive {
 	if a == nil {
 		return nil
 	}
-	return &archive{a.retentionMs, a.rows.Fork(epoch), a.byGroup.Fork(epoch), a.byAge.fork(epoch), a.content, a.outputs.fork(epoch)}
+	return &archive{a.retentionMs, a.sinceMs, a.rows.Fork(epoch), a.byGroup.Fork(epoch), a.byAge.fork(epoch), a.content, a.outputs.fork(epoch)}
 }
 
-func newArchive(epoch uint64, retentionMs int64) *archive {
-	return (&archive{retentionMs: retentionMs, outputs: newOutputs()}).fork(epoch)
+func newArchive(epoch uint64, retentionMs, sinceMs int64) *archive {
+	return (&archive{retentionMs: retentionMs, sinceMs: sinceMs, outputs: newOutputs()}).fork(epoch)
 }
 
 func (a *archive) get(number uint64) (Finished, bool) {
@@ -169,6 +170,31 @@ func (a *archive) firstToExpire() timed {
 
 func (q *queue) keepsResults() bool { return q.archive != nil }
 
+// resultsSinceMs returns [archive.sinceMs], or 0 if the queue keeps no results.
+func (q *queue) resultsSinceMs() int64 {
+	if !q.keepsResults() {
+		return 0
+	}
+	return q.archive.sinceMs
+}
+
+// predatesResults reports whether the worker of x may have been told that the queue keeps no results.
+func (q *queue) predatesResults(x *message) bool {
+	return q.keepsResults() && x.firstReceivedMs <= q.archive.sinceMs
+}
+
+// withTenantOf returns the send of an ack-and-send that continues x. The result of its last stage must
+// belong to the tenant of the first, or that tenant's purge would leave it.
+func (q *queue) withTenantOf(x *message, c *Command) *Command {
+	inherits := q.keepsResults() && x.tenant != 0 && c.Envelope.Tenant() == ""
+	if !inherits {
+		return c
+	}
+	next := *c
+	next.Envelope, _ = c.Envelope.WithTenant(q.tenants.name(x.tenant)) // A stored name is valid.
+	return &next
+}
+
 // applyResultRetention makes the archive follow the queue's settings and its spool's limit. The caller must have
 // applied the overdue expiries.
 func (q *queue) applyResultRetention(sp *spool) {
@@ -180,7 +206,7 @@ func (q *queue) applyResultRetention(sp *spool) {
 	case q.keepsResults():
 		q.archive.retentionMs = retentionMs
 	default:
-		q.archive = newArchive(q.epoch, retentionMs)
+		q.archive = newArchive(q.epoch, retentionMs, q.lastReceiveMs)
 	}
 }
 

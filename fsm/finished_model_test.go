@@ -15,7 +15,7 @@ import (
 func (a *author) resultCommand(t *rapid.T) fsm.Command {
 	c := fsm.Command{Spool: fsm.DefaultSpool, Queue: oneOf(t, "queue", "a", "a", "a", "b", "c:1")}
 	output := oneOf(t, "output", "", "x", repetitive) + strconv.Itoa(rapid.IntRange(0, 99).Draw(t, "serial"))[1:]
-	switch oneOf(t, "kind", "send", "receive", "result", "send", "receive", "result", "report", "report", "stage", "fail", "dead letter",
+	switch oneOf(t, "kind", "send", "receive", "result", "send", "receive", "result", "ack", "report", "report", "stage", "fail", "dead letter",
 		"redrive", "purge", "work", "work", "setting", "quota", "other", "other") {
 	case "send":
 		c = aSend(t, c)
@@ -28,6 +28,8 @@ func (a *author) resultCommand(t *rapid.T) fsm.Command {
 			Op: fsm.OpAck, Spool: c.Spool, Token: a.living(t, fsm.OpAck, true), HasResult: true, Payload: output,
 			Repeatable: oneOf(t, "repeatable", true, false), Late: seldom(t, "late", 20),
 		}
+	case "ack":
+		return fsm.Command{Op: fsm.OpAck, Spool: c.Spool, Token: a.living(t, fsm.OpAck, true)}
 	case "report":
 		c = fsm.Command{Op: fsm.OpReport, Spool: c.Spool, Token: a.living(t, fsm.OpAck, true), Payload: output}
 		c.Token.Moves -= oneOf[uint32](t, "moves since", 0, 0, 0, 1, 2)

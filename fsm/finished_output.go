@@ -65,7 +65,9 @@ func (o *outputs) remove(message uint64) {
 }
 
 // hasOutput reports whether the command's payload is a result or a progress report.
-func (c *Command) hasOutput() bool { return c.Op == OpReport || c.options()&optResult != 0 }
+func (c *Command) hasOutput() bool {
+	return c.Op == OpReport || c.HasResult && c.options()&optResult != 0
+}
 
 // setOutput replaces the output of a message.
 func (m *Machine) setOutput(q *queue, message uint64, text string) {

@@ -62,6 +62,42 @@ func TestAStatusIsFoundByEachKindOfReference(t *testing.T) {
 	}
 }
 
+func TestAJobThatBeganBeforeTheSettingNeverSeemsToHaveNoResult(t *testing.T) {
+	r := newRig(t)
+	r.ok(fsm.AdoptRules(fsm.LastVersion, false))
+	r.create("q", func(*fsm.Settings) {})
+	for range 3 {
+		r.ok(send("q", ""))
+	}
+	dropped := r.ok(recv("q"))
+	stored := r.ok(recv("q"))
+	r.ok(fsm.Command{Op: fsm.OpUpdateQueue, Spool: fsm.DefaultSpool, Queue: "q", Patch: keepResults(60)})
+	r.nowMs++
+	later := r.ok(recv("q"))
+	r.ok(withLease(fsm.OpRenew, dropped))
+	r.ok(withLease(fsm.OpAck, dropped))
+	r.ok(ackWith(stored, "31 rows"))
+	r.ok(withLease(fsm.OpAck, later))
+	for id, want := range map[fsm.MessageID]fsm.Stage{dropped.ID: fsm.StageGone, stored.ID: fsm.StageSucceeded, later.ID: fsm.StageSucceeded} {
+		if s := r.m.Status(fsm.DefaultSpool, fsm.Ref{ID: id}); s.Stage != want {
+			t.Errorf("%v has the status %s, want the stage %d", id, show(s), want)
+		}
+	}
+}
+
+func TestTheNextStageHasTheTenantUnlessItNamesAnother(t *testing.T) {
+	for named, want := range map[string]string{"": "acme", "globex": "globex"} {
+		r := newResultRig(t)
+		ref := fsm.Ref{ID: r.ok(inTenant(send("q", ""), "acme")).ID}
+		next := withLease(fsm.OpAckAndSend, r.ok(recv("q")))
+		next.Queue = "q"
+		r.ok(inTenant(next, named))
+		if s := r.m.Status(fsm.DefaultSpool, ref); s.ID == s.First || s.Tenant != want {
+			t.Errorf("with the tenant %q, the next stage is %s", named, show(s))
+		}
+	}
+}
+
 func TestALongChainOfStagesIsFollowedInSteps(t *testing.T) {
 	r := newResultRig(t)
 	ref := fsm.Ref{ID: r.ok(send("q", "")).ID}

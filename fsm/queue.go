@@ -148,7 +148,7 @@ func (q *queue) clearMessages() {
 	q.ranked, q.prioritized = newRanking(q.epoch), 0
 	q.dataBytes, q.content, q.lateCount, q.spared = 0, 0, 0, 0
 	if q.keepsResults() {
-		q.archive = newArchive(q.epoch, q.archive.retentionMs)
+		q.archive = newArchive(q.epoch, q.archive.retentionMs, q.archive.sinceMs)
 		q.tellAll()
 	}
 }
@@ -228,7 +228,7 @@ func (q *queue) digest() uint64 {
 		h = h.word(q.outputCount)
 	}
 	if q.keepsResults() {
-		h = h.word(q.archive.content + q.archive.outputs.content)
+		h = h.word(q.archive.content + q.archive.outputs.content).word(uint64(q.archive.sinceMs))
 	}
 	if q.ids.From > 0 {
 		h = h.word(q.ids.From)

@@ -170,6 +170,10 @@ func (m *Machine) ackAndSend(sp *spool, c *Command) Result {
 	if code != CodeOK {
 		return m.refuseToken(code, &x)
 	}
+	c = from.withTenantOf(&x, c)
+	if c.sentBytes() > MaxPayloadBytes {
+		return Result{Code: CodeInvalidCommand}
+	}
 	to, r := m.accept(sp, c, freed{messages: 1, dataBytes: uint64(x.payload.size())})
 	switch r.Code {
 	case CodeOK:

@@ -33,6 +33,8 @@ func (m *Machine) settle(sp *spool, c *Command) Result {
 		q.remove(number, x, m.ends(EndedAcked))
 		if c.HasResult {
 			m.setOutput(q, number, c.Payload)
+		} else if q.predatesResults(&x) { // Its worker may have dropped a result, so it must not seem to have had none.
+			q.archive.forget(number)
 		}
 		q.countAck(&x)
 		m.receipts.repay()

@@ -96,6 +96,9 @@ func (b *Builder) AddQueue(r QueueRecord) error {
 	q.setMetadata(r.Metadata)
 	q.outputCount = r.OutputCount
 	q.applyResultRetention(sp)
+	if q.keepsResults() {
+		q.archive.sinceMs = r.ResultsSinceMs
+	}
 	if !q.trail.restore(&r.Trail, r.NextMessage, (*TrailRow).describesDepartures) ||
 		!q.lostCopies.restore(&TrailRecord{Rows: r.LostCopies}, r.NextMessage, (*TrailRow).describesLostCopies) {
 		return fmt.Errorf("queue %d has an impossible trail", r.Number)

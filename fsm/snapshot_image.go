@@ -154,6 +154,7 @@ func (s SavedQueue) Summary() QueueRecord {
 		Changes: q.changes, LastReceiveMs: q.lastReceiveMs, Gaps: q.gaps, Metadata: q.metadata, OffsetFrom: q.ids.From,
 		UnnamedGrantMs: q.unnamedGrantMs, Schedule: q.schedule, LastSuspect: q.lastSuspect, Probation: q.probation, Restart: q.restart, Raise: q.raise,
 		Watch: q.watch, UngroupedGrantMs: q.ungroupedGrantMs, UnackedSinceMs: q.unackedSinceMs, OutputCount: q.outputCount,
+		ResultsSinceMs: q.resultsSinceMs(),
 	}
 }
 

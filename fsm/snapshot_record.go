@@ -56,7 +56,8 @@ type QueueRecord struct {
 
 	UngroupedGrantMs int64 // when a coalescing queue last delivered a message without a group, or 0
 
-	OutputCount uint64 // the number of the latest [OutputRecord]
+	OutputCount    uint64 // the number of the latest [OutputRecord]
+	ResultsSinceMs int64  // its last receive before it began to keep results
 
 	Trail      TrailRecord
 	LostCopies []TrailRow // the copies of publishes that were discarded, expired or replaced

@@ -152,7 +152,7 @@ func appendQueue(dst []byte, q fsm.QueueRecord, version uint32) []byte {
 		}
 	}
 	if version >= 10 {
-		dst = appendUvarints(fsm.AppendSettings(dst, q.Settings, settingsV10), q.OutputCount)
+		dst = appendUvarints(fsm.AppendSettings(dst, q.Settings, settingsV10), q.OutputCount, uint64(q.ResultsSinceMs))
 		for _, j := range q.Jobs {
 			dst = appendUvarints(dst, j.ThroughFinished)
 		}
@@ -412,6 +412,7 @@ func (d *decoder) queue() fsm.QueueRecord {
 	if d.version >= 10 {
 		d.settings(&q.Settings, settingsV10)
 		q.OutputCount = d.Uvarint()
+		q.ResultsSinceMs = int64(d.Uvarint())
 		for i := range q.Jobs {
 			q.Jobs[i].ThroughFinished = d.Uvarint()
 		}

@@ -276,6 +276,10 @@ func (m *Model) update(c *fsm.Command) fsm.Result {
 	if c.Patch.Set&fsm.FieldCoalesce != 0 && c.Patch.To.Coalesce != q.settings.Coalesce {
 		return refuse(fsm.CodeCoalescingFixed)
 	}
+	keepsResultsLonger := c.Patch.Set&fsm.FieldResultRetention != 0 && c.Patch.To.ResultRetentionSeconds > q.settings.ResultRetentionSeconds
+	if keepsResultsLonger && q.draining {
+		return refuse(fsm.CodeQueueDeleting)
+	}
 	if m.retentionAboveLimit(c.Patch) {
 		return fsm.Result{Code: fsm.CodeRetentionLimit, Max: uint64(m.quotas.MaxRetentionSeconds)}
 	}
@@ -290,6 +294,9 @@ func (m *Model) update(c *fsm.Command) fsm.Result {
 	}
 	if c.Metadata != nil {
 		q.metadata = fsm.Metadata{Text: c.Metadata.Text, Revision: q.metadata.Revision + 1}
+	}
+	if !q.keepsResults() {
+		q.receivedWithoutResultsMs = q.lastReceiveMs
 	}
 	before := q.settings
 	m.changeSettings(q, c.Patch)

@@ -58,7 +58,9 @@ func (msg *message) soFar() kept {
 
 // keepEnding remembers how a message has left a queue.
 func (q *queue) keepEnding(msg *message, e ending) {
-	if !q.keepsResults() || e.purged {
+	isPlainAck := e.how == fsm.EndedAcked && e.result == nil && e.next == fsm.MessageID{}
+	mayHaveDroppedResult := isPlainAck && msg.firstReceivedAtMs <= q.receivedWithoutResultsMs
+	if !q.keepsResults() || e.purged || mayHaveDroppedResult {
 		return
 	}
 	k := msg.soFar()

@@ -56,9 +56,11 @@ type queue struct {
 	grants        []grant
 	changes       uint64 // the number of changes that commands have made to messages; see [fsm.Point.Changes]
 	lastReceiveMs int64
-	unacked       []int64          // the times of the receives since the last ack or discard by a consumer
-	lastGrantMs   map[string]int64 // when each tenant last got a lease
-	metadata      fsm.Metadata
+	// receivedWithoutResultsMs is the last receive before the queue began to keep results.
+	receivedWithoutResultsMs int64
+	unacked                  []int64          // the times of the receives since the last ack or discard by a consumer
+	lastGrantMs              map[string]int64 // when each tenant last got a lease
+	metadata                 fsm.Metadata
 
 	schedule    fsm.Schedule
 	shares      map[string]fsm.Share // by tenant, including the unnamed one

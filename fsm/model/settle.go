@@ -176,6 +176,10 @@ func (m *Model) ackAndSend(c *fsm.Command) fsm.Result {
 	if code != fsm.CodeOK {
 		return m.refuseToken(code, c.Token)
 	}
+	if from.keepsResults() && c.Envelope.Tenant() == "" {
+		c = new(*c)
+		c.Envelope, _ = c.Envelope.WithTenant(msg.tenant())
+	}
 	to, refusal := m.target(c)
 	if refusal.Code == fsm.CodeDuplicate {
 		refusal.Code = fsm.CodeDedupClaimed

@@ -184,6 +184,8 @@ var MachineBugs = []Bug{
 	ofResults("purge-keeps-results", "Finished", "fsm/job_work.go", "j.purgesFinished()", disabled),
 	ofResults("purge-takes-other-tenants", "Finished", "fsm/finished.go", `j.Tenant == "" ||`, "BUG || OLD"),
 	ofResults("purge-leaves-rows", "Finished", "fsm/finished.go", "d.purged {", disabled),
+	ofResults("next-stage-loses-its-tenant", "tenant", "fsm/finished.go", "q.keepsResults() && x.tenant != 0", disabled),
+	ofResults("dropped-result-seems-empty", "Finished", "fsm/settle.go", "q.predatesResults(&x)", disabled),
 	ofResults("results-take-no-quota", "DataBytes is", "fsm/machine.go", "u.dataBytes += u.outputBytes", unless),
 	{Name: "results-stop-a-pipeline", Test: "TestResultsHoldBackOnlyProducers", Says: "code 23", Edits: []Edit{{"fsm/send.go", "c.Op == OpAckAndSend {", disabled}}},
 	ofResults("results-depend-on-the-sweep", "sweeps", "fsm/queue_manage.go", "next.ResultRetentionSeconds != q.settings.ResultRetentionSeconds", disabled),

@@ -352,6 +352,26 @@ func TestAWaitKeepsTheIDOfTheFirstStage(t *testing.T) {
 	if status.ID != ref.ID || status.LastID != next.ID || status.Queue != "next" {
 		t.Errorf("%+v", status)
 	}
+	status, err = s.CancelMessage(t.Context(), ref)
+	must(t, err)
+	if result, err := status.Text(); result != "done" {
+		t.Errorf("a late cancellation has the result %q, %v", result, err)
+	}
+}
+
+func TestAWaitAsksAgainForAnUnreadableResult(t *testing.T) {
+	t.Parallel()
+	s := newSpool(t, address, keepResults)
+	ref := s.submit(text("x"))
+	must(t, s.AckWithResult(t.Context(), s.receive("q").Lease, "done"))
+	var requests atomic.Int32
+	s.behind(func(w http.ResponseWriter, r *http.Request, node http.Handler) {
+		if requests.Add(1) > 1 {
+			node.ServeHTTP(w, r)
+		} else if _, err := w.Write([]byte(`{"items":[{"status":503,"kind":"result_unreadable","message":"Retry."}]}`)); err != nil {
+			t.Error(err)
+		}
+	}).wantResult(ref, "done")
 }
 
 func TestManyWaitersShareFewRequests(t *testing.T) {

@@ -71,7 +71,7 @@ func (s Status) Err() error {
 	return &UnsuccessfulError{s}
 }
 
-var errResultNotRead = errors.New("a listing or a cancellation returns no results, so read this one with Client.Status")
+var errResultNotRead = errors.New("a listing returns no results, so read this one with Client.Status")
 
 // Bytes returns the result, which is nil if the ack had none. Unless the message has succeeded, it returns [Status.Err].
 func (s Status) Bytes() ([]byte, error) {
@@ -141,7 +141,7 @@ func (c *Client) Status(ctx context.Context, ref Ref) (Status, error) {
 }
 
 // CancelMessage discards a message that waits or runs, in any queue. A message that has ended stays as it is, so check
-// the State. The status has no result or progress. A reference by key needs a queue that keeps results.
+// the State. The status has no progress. A reference by key needs a queue that keeps results.
 func (c *Client) CancelMessage(ctx context.Context, ref Ref) (Status, error) {
 	if ref.ID == "" {
 		found, err := c.Status(ctx, ref)
@@ -150,7 +150,8 @@ func (c *Client) CancelMessage(ctx context.Context, ref Ref) (Status, error) {
 		}
 		ref.ID = found.ID
 	}
-	return fetch[Status](ctx, c, call{effect: once, method: http.MethodPost, path: c.inSpool("/cancel"), query: url.Values{"id": {ref.ID}}})
+	item, err := fetch[statusJSON](ctx, c, call{effect: once, method: http.MethodPost, path: c.inSpool("/cancel"), query: url.Values{"id": {ref.ID}}})
+	return item.status(), err
 }
 
 // ResultList holds the options of [Client.Results]. Zero values select the server's defaults.

@@ -142,12 +142,28 @@ func (c *Client) pollStatuses(ctx context.Context, all []*awaited, until string)
 		err := c.askStatuses(ctx, all, until, wait)
 		e, failed := errors.AsType[*Error](err)
 		if !failed {
+			retryUnreadable(ctx, all)
 			return nil
 		}
 		mayBeWrongAddress := e.final || c.config.FailIfUnreachable && !c.connected.Load()
 		if !temporary(e) || mayBeWrongAddress || !sleep(ctx, errorPause) {
 			return e
 		}
+	}
+}
+
+// retryUnreadable lets the messages whose results no node could read go on waiting, after a pause.
+func retryUnreadable(ctx context.Context, all []*awaited) {
+	mustPause := false
+	for _, a := range all {
+		if errors.Is(a.err, ResultUnreadable) {
+			a.err = nil
+			a.ended = false
+			mustPause = true
+		}
+	}
+	if mustPause {
+		sleep(ctx, errorPause)
 	}
 }
 

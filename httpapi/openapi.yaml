@@ -1774,7 +1774,7 @@ paths:
           schema: { $ref: "#/components/schemas/MessageReference" }
       responses:
         "200":
-          description: The status of the message, without its result or progress.
+          description: The status of the message, with its result if it had already succeeded, and without its progress.
           headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" } }
           content:
             application/json:

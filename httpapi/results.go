@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
-	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/format"
@@ -91,41 +90,6 @@ func (c *request) refOf(text string, authorize func() *problem) (fsm.Ref, *probl
 	return fsm.Ref{ID: fsm.MessageID{Queue: token.Queue, Message: token.Message}}, nil
 }
 
-// cancelMessage discards the last stage of a message by its handle. The handle is stale if the message has changed
-// since it was found, and the search then begins again.
-func cancelMessage(c *request) *problem {
-	if !c.loadSealer() {
-		return problemNoState
-	}
-	ref, p := c.refOf(c.query.reference, c.requireReceiveScope)
-	if p != nil {
-		return p
-	}
-	all := []awaited{newAwaited(ref, nil)}
-	s := &all[0].status
-	for began := time.Now(); time.Since(began) < brokerTimeout; {
-		if p := c.findLastStage(all); p != nil {
-			return p
-		}
-		c.messageID = s.ID
-		if s.Stage == fsm.StageWaiting || s.Stage == fsm.StageRunning {
-			result, p := c.do(&fsm.Command{Op: fsm.OpDiscard, Spool: c.spool, Token: fsm.Token{Sort: fsm.Handle, Queue: s.ID.Queue, Message: s.ID.Message, Moves: s.Moves}})
-			if result.Code == fsm.CodeStaleToken {
-				continue
-			}
-			if p != nil {
-				return p
-			}
-			s.Stage = fsm.StageCancelled
-		}
-		if !s.Stage.LeadsOn() {
-			c.respondJSON(http.StatusOK, statusOf(s))
-			return nil
-		}
-	}
-	return unavailable(fsm.NotAppliedError("the message changed its state each time before it could be cancelled"))
-}
-
 func (c *request) requireReceiveScope() *problem {
 	if c.key.Scopes&ScopeReceive == 0 {
 		return problemScope(ScopeReceive)
@@ -136,48 +100,6 @@ func (c *request) requireReceiveScope() *problem {
 func (c *request) requireResultScope() *problem {
 	if c.requirePayloadScope() != nil {
 		return problemNeedsResultToken
-	}
-	return nil
-}
-
-// findLastStage updates the status of one message. A queue that keeps no results still has its trail.
-func (c *request) findLastStage(one []awaited) *problem {
-	if p := c.catchUp(); p != nil {
-		return p
-	}
-	a := &one[0]
-	statuses, leave := c.s.broker.Watch(c.spool, []fsm.Ref{a.ref}, func() {})
-	leave()
-	a.update(statuses[0])
-	switch s := &a.status; {
-	case s.Code == fsm.CodeMessageNotFound:
-		return problemMessageNotFound
-	case s.Code == fsm.CodeResultsDisabled && s.Stage == fsm.StageGone:
-		return c.completeFromTrail(a)
-	}
-	return nil
-}
-
-// stagesOfEndings has the stages that a trail can tell. Its ack may have been an ack-and-send.
-var stagesOfEndings = map[fsm.Ending]fsm.Stage{
-	fsm.EndedDiscarded: fsm.StageCancelled, fsm.EndedExpired: fsm.StageExpired, fsm.EndedReplaced: fsm.StageReplaced,
-}
-
-func (c *request) completeFromTrail(a *awaited) *problem {
-	result, p := c.follow([]fsm.MessageID{a.status.ID}, false)
-	if p != nil || len(result.Found) == 0 {
-		return p
-	}
-	last := &result.Found[len(result.Found)-1]
-	isDeadLetter := last.Origin != nil && last.Origin.DeadLettered
-	switch stage, known := stagesOfEndings[last.Ended.How]; {
-	case known:
-		a.status.Stage = stage
-	case isDeadLetter:
-		a.status.Stage = fsm.StageFailed
-	case last.State != fsm.AnyState:
-		a.status.Stage = fsm.StageMoved
-		a.ref = fsm.Ref{ID: last.ID}
 	}
 	return nil
 }

@@ -287,6 +287,16 @@ func TestCancelFollowsAMessageOnEveryQueue(t *testing.T) {
 	}
 }
 
+func TestALateCancellationGetsTheResult(t *testing.T) {
+	s, _ := newDeliveryServer(t, keepsResults)
+	id := sendOne(t, s)
+	wantStatus(t, do(s, "POST", spoolURL+"/ack-with-result", "31 rows", headerLease, nextLease(t, s)), 204)
+	got := decode[statusJSON](t, do(s, "POST", spoolURL+"/cancel?id="+id, ""))
+	if got.State != "succeeded" || got.Result == nil || *got.Result != "31 rows" {
+		t.Errorf("got %+v", got)
+	}
+}
+
 func TestResultsAreListedByTenantNewestFirst(t *testing.T) {
 	s, b := newDeliveryServer(t, keepsResults)
 	for _, tenant := range []string{"a", "b", "a", "a"} {
@@ -328,4 +338,9 @@ func TestAQueueThatKeepsResultsIsNotDrainedAway(t *testing.T) {
 	if got := decode[lossesJSON](t, do(s, "POST", testQueue+"/losses", `{"resultRetentionSeconds":60}`)); !slices.Contains(got.Update, "deletes the results older than 1m") || !slices.Contains(got.Delete, "deletes the results of the last 1h") {
 		t.Errorf("the losses are %+v", got)
 	}
+
+	wantStatus(t, do(s, "PATCH", testQueue, `{"resultRetentionSeconds":0}`), 200)
+	sendOne(t, s)
+	wantStatus(t, do(s, "DELETE", testQueue+"?mode=drain", ""), 202)
+	wantProblem(t, do(s, "PATCH", testQueue, keepsResults), 409, "queue_deleting")
 }

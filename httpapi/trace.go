@@ -197,7 +197,7 @@ func (c *request) describeMessaging() {
 	name := c.nativeName()
 	onlySettles := c.settlements > 0 && c.items == 0
 	switch {
-	case name == "send", name == "send_batch", name == "ack_and_send", name == "ack_and_send_batch", name == "publish", name == "publish_batch":
+	case name == "send", name == "send_and_wait", name == "send_batch", name == "ack_and_send", name == "ack_and_send_batch", name == "publish", name == "publish_batch":
 		operationType = semconv.MessagingOperationTypeSend
 	case c.isReceive() && !onlySettles:
 		operationType = semconv.MessagingOperationTypeReceive

@@ -262,6 +262,7 @@ def test_a_join_gets_every_ending_in_order(spool: Spool) -> None:
         finish(spool, 1200)
         failed, empty, cancelled, *others = joined.result()
     assert [status.data for status in others] == list(range(3, 1203))
+    assert client.cancel(sent[3]).data == 3
     assert (empty.data, empty.text, client.wait_all([])) == (None, "", [])
     for status, text in (failed, "failed: no paper"), (cancelled, "was cancelled"):
         with pytest.raises(Unsuccessful, match=text):

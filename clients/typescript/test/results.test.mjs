@@ -136,7 +136,7 @@ test("results and progress outside a worker share requests with other settlement
     [all[1].data, all[2].reason, all[2].progress.text, all[3].progress.text],
     [[1], "größer", "half", "most"],
   );
-  assert.equal((await client.cancel(b.stableId)).state, "succeeded");
+  assert.deepEqual((await client.cancel(b.stableId)).data, [1]);
 });
 
 test("drain stores results, and shows them with the progress", async (t) => {

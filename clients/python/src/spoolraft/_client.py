@@ -268,10 +268,12 @@ class Client:
     def cancel(self, handle: str | Sent, *, timeout: float | None = None) -> Steps[Status | None]:
         """Discards a stored message, even a leased one, whose worker notices that within five seconds.
 
-        Given an id, a result token or a Sent, it returns the Status, without a result or progress. A message that has
+        Given an id, a result token or a Sent, it returns the Status, without the progress. A message that has
         ended stays as it is, so check `state`. Given a handle, it returns None. If a response is then lost, the retry
         gets `stale_token` and raises OutcomeUnknown, and `find` tells what happened.
         """
+        if not isinstance(handle, str | Sent):
+            raise TypeError(f"cancel takes an id, a result token, a Sent or a handle, not {handle!r}")
         if id := id_of(handle):
             return self._call(self._requests.cancel(id), _end(timeout))
         return self._call(self._requests.discard_by_handle(cast(str, handle)), _end(timeout))

@@ -244,5 +244,6 @@ func (c *request) releaseLeases(r *fsm.Result) {
 // shutdown canceled the request's context, because the client is then still waiting for a response.
 func (c *request) clientGone() bool {
 	ctx := c.r.Context()
-	return ctx.Err() != nil && context.Cause(ctx) != errDraining
+	canceled := ctx.Err() != nil && context.Cause(ctx) != errDraining
+	return canceled || conns.HasHungUp(c.r)
 }

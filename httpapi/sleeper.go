@@ -3,6 +3,8 @@ package httpapi
 import (
 	"errors"
 	"time"
+
+	"github.com/spoolraft/spoolraft/httpapi/internal/conns"
 )
 
 // sleeper lets a long poll sleep until something has happened.
@@ -53,15 +55,17 @@ func (s *sleeper) wake() {
 func (s *sleeper) sleep() error {
 	timer := time.NewTimer(time.Until(s.nextAt))
 	defer timer.Stop()
+	watch := conns.WatchHangUp(s.c.r, s.wake)
+	defer watch.Stop()
+	var err error
 	select {
 	case <-s.woken:
-		return nil
 	case <-timer.C:
-		return nil
 	case <-s.c.r.Context().Done():
-		if s.c.clientGone() {
-			return errGone
-		}
-		return errDraining
+		err = errDraining
 	}
+	if s.c.clientGone() {
+		return errGone
+	}
+	return err
 }

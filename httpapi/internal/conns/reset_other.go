@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // resetTime is how long [IsReset] waits for a TCP reset to arrive after a response is sent.
@@ -25,4 +27,20 @@ func IsReset(r *http.Request) bool {
 		reset = reset || err != nil
 	}
 	return reset
+}
+
+// isClosedByClient reports whether the end of the connection has arrived, even if bytes before it are unread.
+func (s *socket) isClosedByClient() bool {
+	const pollRDHUP = 0x2000 // Only Linux has this event. macOS ignores it, and reports POLLHUP instead.
+	raw, err := s.SyscallConn()
+	if err != nil {
+		return true
+	}
+	closed := false
+	err = raw.Control(func(fd uintptr) {
+		polled := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN | pollRDHUP}}
+		_, _ = unix.Poll(polled, 0) // A call that fails reports no event.
+		closed = polled[0].Revents&(pollRDHUP|unix.POLLHUP|unix.POLLERR) != 0
+	})
+	return closed || err != nil
 }

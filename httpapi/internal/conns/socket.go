@@ -35,6 +35,8 @@ type socket struct {
 	writingSince atomic.Int64  // over HTTP/2, time.Since(epoch) when the current write began, or 0
 	cut          chan struct{} // closed by Interrupt
 	interrupted  atomic.Bool
+	reading      atomic.Bool // whether net/http is waiting for bytes
+	watch        atomic.Pointer[HangUpWatch]
 
 	// These fields record where the connection is registered in an [owners] set, which groups connections by
 	// API key or address. They are guarded by clients.mu.
@@ -69,7 +71,9 @@ func (s *socket) Read(p []byte) (int, error) {
 		s.head.forget()
 		return 0, &net.OpError{Op: "read", Net: "tcp", Err: net.ErrClosed}
 	}
+	s.reading.Store(true)
 	n, err := s.TCPConn.Read(p)
+	s.endRead()
 	if s.encrypted {
 		s.head.add(s.records.complete(p[:n]))
 	} else {

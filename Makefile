@@ -20,7 +20,7 @@ SHORTHANDS = simulate faults planted elections fuzz faults-delayed faults-backlo
 
 .DEFAULT_GOAL := help
 .PHONY: help build dev up down image packages release clean test test-all nightly $(SHORTHANDS) lint fmt cover docs manifest pictures \
-        bench benchmarks compare bench-sqs measure-recovery compare-bullmq compare-celery python-env typescript
+        bench benchmarks compare bench-sqs measure-recovery measure-catch-up compare-bullmq compare-celery python-env typescript
 
 help:
 	@awk -F ':.*## ' '/^[a-z%-]+:.*## / { sub("%", "SUITE", $$1); printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -129,7 +129,10 @@ bench-sqs:
 	$(GO) -C test/sqs test -run '^$$' -bench . -benchtime 1x -timeout 0 . $(ARGS)
 
 measure-recovery:
-	$(GO) test -run '^$$' -bench . -benchtime 1x -timeout 0 ./test/recovery -backlog 1024 $(ARGS)
+	$(GO) test -run '^$$' -bench NewNode -benchtime 1x -timeout 0 ./test/recovery -backlog 1024 $(ARGS)
+
+measure-catch-up:
+	$(GO) test -run '^$$' -bench LongLog -benchtime 1x -timeout 0 ./test/recovery -entries 300000 $(ARGS)
 
 compare-bullmq: build typescript test/compare/bullmq/node_modules/.package-lock.json
 	$(NEED) node redis-server -- node test/compare/bullmq/compare.mjs bin/spoolraft $(ARGS)

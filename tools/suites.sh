@@ -41,7 +41,7 @@ packages_of() {
     package=${package#github.com/spoolraft/spoolraft/}
     case $package in
     test/readme) owner=packages ;;
-    test/recovery) owner=measure-recovery ;; # It has only a benchmark.
+    test/recovery) owner=measure-recovery ;; # It has only benchmarks.
     cmd/spoolraft) owner=processes ;;
     channel/kafka | channel/redis | test/support/kafkatest) owner=connectors ;;
     cluster/internal/sim) owner=simulator ;;

@@ -1,3 +1,3 @@
-// Package recovery benchmarks the replacement of a real node that has a large backlog.
-// `make measure-recovery` runs the benchmark, which needs Linux.
+// Package recovery benchmarks how real nodes catch up: with a large backlog in `make measure-recovery`, and with a long
+// log in `make measure-catch-up`. The benchmarks need Linux.
 package recovery

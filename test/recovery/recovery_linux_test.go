@@ -39,11 +39,7 @@ func BenchmarkFillANewNode(b *testing.B) {
 	if *backlogMiB == 0 {
 		b.Skip("run make measure-recovery")
 	}
-	program := *binary
-	if program == "" {
-		program = parts.Build(b)
-	}
-	nodes := parts.StartClusterOf(b, program, 3, "--memory", "128MiB")
+	nodes := parts.StartClusterOf(b, program(b), 3, "--memory", "128MiB")
 	api, err := client.New(client.Config{Nodes: parts.URLs(nodes[:2]), Key: "dev", RetryFor: -1})
 	must(b, err)
 	await.Until(b, "n1 leads, so that n3 can stop without an election", func() bool {
@@ -71,6 +67,14 @@ func BenchmarkFillANewNode(b *testing.B) {
 	b.ReportMetric(float64(peak)/backlog, "peak-disk/backlog")
 	b.ReportMetric(float64(peakLog)/mib, "peak-log-MiB")
 	b.ReportMetric(peakMemoryMiB(b, n), "peak-RSS-MiB")
+}
+
+// program returns the path of the program to measure.
+func program(b *testing.B) string {
+	if *binary != "" {
+		return *binary
+	}
+	return parts.Build(b)
 }
 
 func must(b *testing.B, err error) {
@@ -107,10 +111,10 @@ func fill(b *testing.B, api *client.Client) (stored int) {
 
 var digits = regexp.MustCompile(`\d+`)
 
-// awaitReady waits up to ten minutes for a node to become ready, and logs the phases that the node reports.
+// awaitReady waits up to an hour for a node to become ready, and logs the phases that the node reports.
 // It calls sample after each poll.
 func awaitReady(b *testing.B, n *parts.Node, begun time.Time, sample func()) {
-	for phase := ""; time.Since(begun) < 10*time.Minute; time.Sleep(50 * time.Millisecond) {
+	for phase := ""; time.Since(begun) < time.Hour; time.Sleep(50 * time.Millisecond) {
 		body, ready := request(n.URL + "/readyz")
 		sample()
 		if now := digits.ReplaceAllString(body, "N"); now != phase {

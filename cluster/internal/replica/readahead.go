@@ -13,6 +13,10 @@ import (
 // thousand committed entries ahead, whatever their size. That could exhaust the memory of a node that
 // starts on a long log or catches up.
 const (
+	// raftReadsAhead is how many entries Raft reads ahead on its own.
+	raftReadsAhead = 1024
+	// largeEntryBytes is the size from which an entry is large. On a node with little memory, an entry is large
+	// as soon as raftReadsAhead of its size would exceed 1/readAheadPart of that memory.
 	largeEntryBytes = 64 << 10
 	// largeEntriesRead is how many entries Raft may read ahead of the state machine before the read of a
 	// large entry is delayed. An entry can be a MiB, so a node with little memory allows fewer, but at least
@@ -32,6 +36,7 @@ type readAhead struct {
 	moved              *lifecycle.Broadcast // fired after each entry that is applied
 	stop               <-chan struct{}
 	entries            uint64
+	largeBytes         int
 }
 
 // ThrottleLog returns the log store that Raft should read. That store keeps Raft from reading many large
@@ -39,13 +44,14 @@ type readAhead struct {
 // index.
 func (r *Replica) ThrottleLog(log *storage.Cache, committed func() uint64) raft.LogStore {
 	entries := max(r.cfg.Memory.Share(readAheadPart, largeEntriesRead<<20)>>20, largeEntriesRead/2)
-	return &readAhead{log, committed, r.AppliedIndex, &r.moved, r.cfg.Stop, uint64(entries)}
+	largeBytes := r.cfg.Memory.Share(readAheadPart, raftReadsAhead*largeEntryBytes) / raftReadsAhead
+	return &readAhead{log, committed, r.AppliedIndex, &r.moved, r.cfg.Stop, uint64(entries), int(largeBytes)}
 }
 
 // GetLog implements raft.LogStore. It never delays an uncommitted entry. The leader reads such an entry to
 // replicate it, and the state machine cannot advance to the entry until it is replicated and committed.
 func (r *readAhead) GetLog(index uint64, l *raft.Log) error {
-	if err := r.Cache.GetLog(index, l); err != nil || len(l.Data) < largeEntryBytes || !r.early(index) {
+	if err := r.Cache.GetLog(index, l); err != nil || len(l.Data) < r.largeBytes || !r.early(index) {
 		return err
 	}
 	late := time.NewTimer(largeEntryTimeout)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/cluster/internal/lifecycle"
 	"github.com/spoolraft/spoolraft/cluster/storage"
+	"github.com/spoolraft/spoolraft/internal/budget"
 )
 
 type plainLog struct{ *raft.InmemStore }
@@ -26,7 +27,7 @@ func TestReadAhead(t *testing.T) {
 	var applied atomic.Uint64
 	var moved lifecycle.Broadcast
 	stop := make(chan struct{})
-	r := &readAhead{store, func() uint64 { return last - 1 }, applied.Load, &moved, stop, largeEntriesRead}
+	r := &readAhead{store, func() uint64 { return last - 1 }, applied.Load, &moved, stop, largeEntriesRead, largeEntryBytes}
 	read := func(index uint64) <-chan error {
 		done := make(chan error, 1)
 		go func() { done <- r.GetLog(index, new(raft.Log)) }()
@@ -56,5 +57,15 @@ func TestReadAhead(t *testing.T) {
 	close(stop)
 	if err := <-waits; err != nil {
 		t.Fatal(err)
+	}
+}
+
+func TestReadAheadTakesASmallPartOfAnyMemory(t *testing.T) {
+	for _, limit := range []int64{64 << 20, 256 << 20, 4 << 30} {
+		replica := &Replica{cfg: Config{Memory: budget.New(limit, func() int64 { return 0 })}}
+		r := replica.ThrottleLog(nil, nil).(*readAhead)
+		if unhindered := int64(r.largeBytes) * raftReadsAhead; unhindered > limit/readAheadPart {
+			t.Errorf("with %d bytes of memory, Raft may read %d ahead", limit, unhindered)
+		}
 	}
 }

@@ -40,7 +40,7 @@ func (n *Node) open() error {
 		Raft: &n.instance, Locate: n.raftAddress, Snapshot: n.appliedSnapshot, NeedsSnapshot: n.needsSnapshot, AcceptsSnapshot: n.checker.AcceptsSnapshot,
 		AwaitFsync: n.store.Log.Late.Settled, FsyncedUpTo: n.store.Log.Late.Limit,
 		Log: n.store.Cache, AcceptsPipeline: n.acceptsPipeline,
-		Grace: n.mesh.Grace, Voting: n.store.Stable.Voting, ExtendElections: n.raft.ExtendElections,
+		RoundTrip: n.mesh.RoundTrip, Grace: n.mesh.Grace, Voting: n.store.Stable.Voting, ExtendElections: n.raft.ExtendElections,
 		MayVote: func(id member.ID) bool { return n.mesh.MayVote(id, n.healthReport()) },
 		Lossy:   n.mesh.Lossy, Installing: func(id member.ID) bool { return n.statusOf(id).Obstacle.Reason == mesh.ReasonInstalling },
 		SitsOut: n.sitsOut, SitOutTime: func() time.Duration { return health.SitOutTime(n.mesh.StepTime()) },
@@ -297,7 +297,7 @@ func (n *Node) raftConfig() *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(n.self)
 	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = n.cfg.tuning.heartbeat, n.cfg.tuning.heartbeat, n.cfg.tuning.lease
-	c.MaxAppendEntries = 8 // Raft reads this many entries into memory at once, and each can be a MiB.
+	c.MaxAppendEntries = 8 // Raft reads this many entries into memory at once, and each can be a MiB. The transport adds more by their size.
 	c.SnapshotThreshold = 1 << 62
 	c.TrailingLogs = snapshotter.MinTrailing
 	c.NoLegacyTelemetry = true

@@ -95,6 +95,31 @@ func TestAPipelineMayReplaceItsRequests(t *testing.T) {
 	})
 }
 
+func TestASingleRequestMayReplaceItsEntries(t *testing.T) {
+	run(t, func(t *testing.T, r *rig) {
+		var firsts record[uint64]
+		release := make(chan struct{})
+		r.onSend = func(a *raft.AppendEntriesRequest) {
+			if len(a.Entries) == 0 || a.Entries[0].Type != raft.LogCommand {
+				return
+			}
+			firsts.add(a.Entries[0].Index)
+			<-release
+			a.Entries = []*raft.Log{{Index: eagerEnd, Term: a.Term}}
+			r.losesEntries.Store(len(firsts.items) > 1)
+		}
+		r.lead()
+		for r.node.LastIndex() <= eagerEnd {
+			r.node.Apply(nil, 0)
+			synctest.Wait()
+		}
+		close(release)
+		if got, want := firsts.all(), []uint64{3, eagerEnd + 1}; !slices.Equal(got, want) || r.node.CommitIndex() != eagerEnd {
+			t.Errorf("the requests start at %v, want %v, and %d entries are committed", got, want, r.node.CommitIndex())
+		}
+	})
+}
+
 func TestCommittedEntriesAreAppliedWhileMoreAreRead(t *testing.T) {
 	run(t, func(t *testing.T, r *rig) {
 		const last = 2 + batchEntries

@@ -35,6 +35,7 @@ type rig struct {
 	onStore  func(*raft.Log)
 	onRead   func(index uint64)
 	onLoaded func()
+	onSend   func(*raft.AppendEntriesRequest)
 	pipeline raft.AppendPipeline
 
 	deniesVotes, losesEntries, failsHeartbeats atomic.Bool // how the peer behaves
@@ -71,6 +72,7 @@ func run(t *testing.T, test func(*testing.T, *rig)) {
 		r := &rig{
 			t: t, InmemStore: raft.NewInmemStore(), requests: make(chan raft.RPC),
 			onApply: func(*raft.Log) {}, onStore: func(*raft.Log) {}, onRead: func(uint64) {}, onLoaded: func() {},
+			onSend: func(*raft.AppendEntriesRequest) {},
 		}
 		_, r.InmemTransport = raft.NewInmemTransport("self")
 		voters := raft.Configuration{Servers: []raft.Server{{ID: "self", Address: "self"}, {ID: "peer", Address: "peer"}}}
@@ -230,6 +232,7 @@ func (r *rig) AppendEntries(_ raft.ServerID, _ raft.ServerAddress, a *raft.Appen
 	if !heartbeat && r.losesEntries.Load() {
 		return errUnreachable
 	}
+	r.onSend(a)
 	resp.Term, resp.LastLog, resp.Success = a.Term, 1_000, !heartbeat || !r.failsHeartbeats.Load()
 	return nil
 }

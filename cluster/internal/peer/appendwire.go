@@ -28,9 +28,17 @@ import (
 const appendStreamMark = 0x80
 
 const (
-	appendBufferBytes = 64 << 10
-	maxStreamEntries  = 1024 // the maximum number of entries in one request
+	appendBufferBytes   = 64 << 10
+	responseBufferBytes = 512
+	maxStreamEntries    = 1024 // the maximum number of entries in one request
 )
+
+// newStreamWriter begins an append stream. The mark is buffered, and is sent with the first request.
+func newStreamWriter(conn io.Writer) *bufio.Writer {
+	w := bufio.NewWriterSize(conn, appendBufferBytes)
+	_ = w.WriteByte(appendStreamMark)
+	return w
+}
 
 // writeAppend encodes an AppendEntries request, and marks it as a commit notice if notice is true. Any
 // error is reported by w.Flush.
@@ -152,6 +160,14 @@ func lastOf(a *raft.AppendEntriesRequest) (index, term uint64) {
 		return a.Entries[n-1].Index, a.Entries[n-1].Term
 	}
 	return a.PrevLogEntry, a.PrevLogTerm
+}
+
+// following returns a request without entries that continues a.
+func following(a *raft.AppendEntriesRequest) raft.AppendEntriesRequest {
+	next := *a
+	next.PrevLogEntry, next.PrevLogTerm = lastOf(a)
+	next.Entries = nil
+	return next
 }
 
 func dataBytes(entries []*raft.Log) (n int) {

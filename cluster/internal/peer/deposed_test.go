@@ -124,7 +124,7 @@ func TestADeposedLeaderDoesNotSendItsSuccessorsEntries(t *testing.T) {
 		l.stream.t.config.Log = own
 		read := make(chan error)
 		go func() {
-			_, err := l.stream.read(index, index, term)
+			_, err := l.stream.t.read(l.stream.follower, index, index, term)
 			read <- err
 		}()
 		l.deposeDuringTheRead(t, index)

@@ -27,6 +27,12 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, arg
 	if t.config.Lossy(member.ID(id)) {
 		return errLossy
 	}
+	if t.hasEntriesOf(id, to, args) {
+		// Raft sends the snapshot again whenever a follower fails to store the entry after it, and does not back off.
+		time.Sleep(appendRetryInterval)
+		*resp = raft.InstallSnapshotResponse{Term: args.Term, Success: true}
+		return nil
+	}
 	ended := make(chan struct{})
 	defer close(ended)
 	go t.watchSnapshot(member.ID(id), ended)
@@ -42,6 +48,21 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, arg
 	defer stream.Close()
 	args.Size = bytes
 	return t.pools.to(id).InstallSnapshot(id, to, args, resp, stream)
+}
+
+// hasEntriesOf reports whether a follower confirms that it already has all entries that a snapshot covers.
+func (t *Transport) hasEntriesOf(id raft.ServerID, to raft.ServerAddress, s *raft.InstallSnapshotRequest) bool {
+	var resp raft.AppendEntriesResponse
+	err := t.pools.to(id).AppendEntries(id, to, probeFor(s), &resp)
+	return err == nil && resp.Success
+}
+
+// probeFor returns an empty request that Raft accepts only if it has the last entry of a snapshot.
+func probeFor(s *raft.InstallSnapshotRequest) *raft.AppendEntriesRequest {
+	return &raft.AppendEntriesRequest{
+		RPCHeader: s.RPCHeader, Term: s.Term,
+		PrevLogEntry: s.LastLogIndex, PrevLogTerm: s.LastLogTerm, LeaderCommitIndex: s.LastLogIndex,
+	}
 }
 
 // watchSnapshot ends a transfer that makes no progress. Only the receiver can tell a broken connection from its

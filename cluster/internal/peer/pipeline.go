@@ -70,11 +70,10 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddres
 
 func (t *Transport) newPipeline(follower raft.ServerID, conn net.Conn) *pipeline {
 	p := &pipeline{
-		t: t, follower: follower, conn: conn, w: bufio.NewWriterSize(conn, appendBufferBytes),
+		t: t, follower: follower, conn: conn, w: newStreamWriter(conn),
 		answered: make(chan raft.AppendFuture, 1), closed: make(chan struct{}),
 		turn: make(chan struct{}, 1), announce: make(chan struct{}, 1),
 	}
-	_ = p.w.WriteByte(appendStreamMark) // This byte identifies the connection as an append stream. It is buffered, and is sent with the first request.
 	t.pipelines.Store(p, nil)
 	go p.readResponses()
 	go p.runAnnouncements()
@@ -117,7 +116,7 @@ func (p *pipeline) AppendEntries(a *raft.AppendEntriesRequest, _ *raft.AppendEnt
 				return nil, p.notify(a)
 			}
 			var err error
-			if rest, err = p.read(index+1, end, a.Term); err != nil {
+			if rest, err = p.t.read(p.follower, index+1, end, a.Term); err != nil {
 				return nil, err
 			}
 		}
@@ -127,30 +126,26 @@ func (p *pipeline) AppendEntries(a *raft.AppendEntriesRequest, _ *raft.AppendEnt
 
 // read reads the entries for one request from the local log, starting at the index first. It fails if this
 // node is no longer the leader after the read, because another leader may have replaced the entries.
-func (p *pipeline) read(first, last, term uint64) (entries []*raft.Log, err error) {
+func (t *Transport) read(follower raft.ServerID, first, last, term uint64) (entries []*raft.Log, err error) {
 	for size := 0; first <= last && size < MaxAppendBytes && len(entries) < maxStreamEntries; first++ {
 		e := new(raft.Log)
-		if err := p.t.config.Log.GetLog(first, e); err != nil {
+		if err := t.config.Log.GetLog(first, e); err != nil {
 			return nil, err
 		}
 		entries = append(entries, e)
 		size += len(e.Data)
 	}
-	if !p.t.replicates(p.follower, term) {
+	if !t.replicates(follower, term) {
 		return nil, errDeposed
 	}
 	return entries, nil
 }
 
 func (p *pipeline) send(a raft.AppendEntriesRequest) error {
-	last, lastTerm := lastOf(&a)
+	last, _ := lastOf(&a)
 	a.LeaderCommitIndex = p.t.config.FsyncedUpTo(min(a.LeaderCommitIndex, last))
-	p.tail = a
-	p.tail.PrevLogEntry, p.tail.PrevLogTerm, p.tail.Entries = last, lastTerm, nil
-	s := &sentAppend{
-		request: a, start: time.Now(),
-		timeout: p.t.config.Timeout + time.Duration(dataBytes(a.Entries))*time.Second/minBytesPerSecond,
-	}
+	p.tail = following(&a)
+	s := &sentAppend{request: a, start: time.Now(), timeout: p.t.timeoutFor(dataBytes(a.Entries))}
 	p.mu.Lock()
 	if p.pending = append(p.pending, s); len(p.pending) == 1 {
 		p.awaitOldest()
@@ -158,6 +153,11 @@ func (p *pipeline) send(a raft.AppendEntriesRequest) error {
 	p.mu.Unlock()
 	writeAppend(p.w, &a, false)
 	return p.w.Flush() // If Flush blocks, the read deadline expires and readResponses closes the connection, which unblocks Flush.
+}
+
+// timeoutFor returns how long a follower may take to receive and store so many bytes of entries.
+func (t *Transport) timeoutFor(bytes int) time.Duration {
+	return t.config.Timeout + time.Duration(bytes)*time.Second/minBytesPerSecond
 }
 
 // awaitOldest sets the read deadline for the response to the oldest pending request, or clears the
@@ -176,7 +176,7 @@ func (p *pipeline) readResponses() {
 	defer p.t.delays.forget(p)
 	defer p.conn.Close()
 	responded := time.Now()
-	for r := newStreamReader(p.conn, 512); ; {
+	for r := newStreamReader(p.conn, responseBufferBytes); ; {
 		response, err := r.response()
 		if err != nil {
 			return

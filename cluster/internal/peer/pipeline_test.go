@@ -222,7 +222,7 @@ func TestThePipelineSendsTheWholeLog(t *testing.T) {
 	if last, _ := lastOf(a); last != r.LastIndex() {
 		t.Errorf("Raft would go on after entry %d, want %d", last, r.LastIndex())
 	}
-	if _, err := s.read(2, 3, r.CurrentTerm()-1); !errors.Is(err, errDeposed) {
+	if _, err := s.t.read("b/1", 2, 3, r.CurrentTerm()-1); !errors.Is(err, errDeposed) {
 		t.Errorf("reading entries for an earlier term: %v", err)
 	}
 	stale := &raft.AppendEntriesRequest{Term: r.CurrentTerm() - 1, PrevLogEntry: r.LastIndex(), PrevLogTerm: r.CurrentTerm()}

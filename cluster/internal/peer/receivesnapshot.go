@@ -49,10 +49,7 @@ func (i *inbox) receiveSnapshot(rpc raft.RPC, s *raft.InstallSnapshotRequest) {
 	defer i.endTurn()
 	body := &snapshotBody{from: rpc.Reader, left: s.Size, giveUp: func() { i.closeStalled(member.ID(s.ID), maxSnapshotPause/2) }}
 	rpc.Reader = body
-	probe, ok := i.ask(raft.RPC{Command: i.withoutCovered(&raft.AppendEntriesRequest{
-		RPCHeader: s.RPCHeader, Term: s.Term,
-		PrevLogEntry: s.LastLogIndex, PrevLogTerm: s.LastLogTerm, LeaderCommitIndex: s.LastLogIndex,
-	})})
+	probe, ok := i.ask(raft.RPC{Command: i.withoutCovered(probeFor(s))})
 	if !ok {
 		return
 	}

@@ -47,12 +47,14 @@ type TransportConfig struct {
 	AwaitFsync func()
 	// FsyncedUpTo returns index, or the last fsynced index if that is lower.
 	FsyncedUpTo func(index uint64) uint64
-	// Log is the local log. A pipeline reads from it the entries that a follower lacks.
+	// Log is the local log. The transport reads from it the entries that a follower lacks.
 	Log raft.LogStore
 	// AcceptsPipeline reports whether a member is known to understand append streams, the protocol that
 	// [pipeline] uses.
 	AcceptsPipeline func(member.ID) bool
 
+	// RoundTrip returns the round trip to a member while its link is idle.
+	RoundTrip func(member.ID) time.Duration
 	// Grace returns how much longer than usual to wait for a member because of its distance.
 	Grace func(member.ID) time.Duration
 	// Voting reports whether this node is storing a term or a vote.
@@ -70,6 +72,7 @@ type TransportConfig struct {
 // Transport is the Raft library's network transport with these changes:
 //
 //   - It splits large requests.
+//   - It sends the whole log to a follower that is far behind; see [catchUp].
 //   - It retries replication without backoff.
 //   - It retries the requests of an election if they fail on a broken connection.
 //   - It lets an election run for as long as it makes progress; see [campaign].
@@ -139,8 +142,11 @@ func (t *Transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, args 
 		if err == nil && !resp.Success && t.config.NeedsSnapshot(member.ID(id)) {
 			resp.LastLog = 0 // This makes Raft go back to entry 1, find that it was compacted, and send its snapshot.
 		}
-		if err != nil || !resp.Success || len(rest) == 0 {
+		if err != nil || !resp.Success {
 			return err
+		}
+		if len(rest) == 0 {
+			return t.sendRestOfLog(id, to, args, resp)
 		}
 		last := part.Entries[n-1]
 		part.PrevLogEntry, part.PrevLogTerm = last.Index, last.Term

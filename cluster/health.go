@@ -103,6 +103,7 @@ func (n *Node) watchWrites(stop <-chan struct{}) {
 			n.stalled.Store(0)
 			return
 		}
+		n.preparation.Observe(time.Now(), n.raft.Serving())
 		stored, fsync := n.quorumStatus()
 		p := health.Position{Term: r.CurrentTerm(), Stored: stored, Committed: r.CommitIndex(), Applied: n.replica.AppliedIndex()}
 		overdue := standstill.Observe(step, p, p.Committed < r.LastIndex() || !n.batcher.Idle()) - patience

@@ -93,14 +93,15 @@ type Node struct {
 	history    *historian
 	expiries   *expiryLog
 
-	catchUpTo atomic.Pointer[uint64] // the leader's applied index at the first check of readiness, which may be 0; a slow node may never reach the latest
-	stalled   atomic.Int64           // how long this leader has been overdue with a write, as a time.Duration
-	unusable  atomic.Bool            // whether this leader has found that no quorum can use it
-	backoff   atomic.Pointer[health.Backoff]
-	meter     health.Meter
-	diverged  throttle.Log
-	shutOnce  sync.Once
-	shutErr   error
+	preparation health.Preparation
+	catchUpTo   atomic.Pointer[uint64] // the leader's applied index at the first check of readiness, which may be 0; a slow node may never reach the latest
+	stalled     atomic.Int64           // how long this leader has been overdue with a write, as a time.Duration
+	unusable    atomic.Bool            // whether this leader has found that no quorum can use it
+	backoff     atomic.Pointer[health.Backoff]
+	meter       health.Meter
+	diverged    throttle.Log
+	shutOnce    sync.Once
+	shutErr     error
 }
 
 // Start opens the data directory, and joins or bootstraps the cluster in the background. The

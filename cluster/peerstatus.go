@@ -102,6 +102,9 @@ func (n *Node) onPeerStatus(id member.ID, v mesh.View) {
 	v.Differs = n.compareHashes(id, v.Hashes)
 	v.Behind = mesh.JudgeProgress(&v.Status, n.dueIndex(v.At))
 	n.mesh.SetView(id, v)
+	if id == n.raft.RemoteLeader() {
+		n.preparation.Observe(v.At, v.Serves())
+	}
 	n.capacity.Update()
 	n.checker.CheckLeader(id, &v.Status)
 	n.retireIfDiverged()

@@ -189,7 +189,7 @@ func (n *Node) watchLeader(stop <-chan struct{}) {
 				last = id
 			}
 			if id := n.raft.RemoteLeader(); id != "" {
-				n.mesh.Connect(id)
+				n.mesh.Greet(id) // A restarted node is not ready until the leader has reported that it serves.
 			}
 			n.forwarder.OnLeaderChanged()
 			n.raft.NotifyChange()

@@ -88,7 +88,7 @@ var (
 	errNotReached = errors.New("the leader cannot be reached from this node")
 	errUnusable   = errors.New("this node leads, but no quorum can use it: run spoolraft cluster status for the cause")
 	errBehind     = errors.New("this node is still catching up with the leader")
-	errReplaying  = errors.New("the leader has just started, and has not applied its log yet")
+	errPreparing  = errors.New("the leader does not serve yet, usually because it is still applying its log after a restart: see its /readyz and its log")
 	errNotAdopted = errors.New("the leader has not finished the previous upgrade: start every member, or restart the leader with this node's release")
 	errNoVote     = errors.New("this node is not a voter yet: it is promoted once it has kept up with the leader for a moment")
 	errNoSecret   = errors.New("this node has not received the cluster's state yet")
@@ -145,9 +145,8 @@ func (n *Node) Ready() error {
 	if v.Obstacle.Reason == mesh.ReasonLogWriteFailed { // That leader has stepped down.
 		return errNoLeader
 	}
-	restarted := n.store.LastIndexAtOpen() > 0
-	if restarted && v.Applied == 0 { // The cluster has old entries, so this report does not say how far to catch up.
-		return errReplaying
+	if n.awaitsLeader() {
+		return errPreparing
 	}
 	if n.versions.Adopted() < n.versions.Floor() {
 		return errNotAdopted
@@ -168,6 +167,15 @@ func (n *Node) Ready() error {
 		return errNoVote
 	}
 	return checkStall(v.Health.Stalled)
+}
+
+// awaitsLeader reports whether a follower is not ready because its leader does not serve. A follower stays ready
+// through an ordinary change of leader. But after a restart, only a leader that serves can say how far to catch up.
+func (n *Node) awaitsLeader() bool {
+	if restarted := n.store.LastIndexAtOpen() > 0; restarted && !n.preparation.EverEnded() {
+		return true
+	}
+	return n.preparation.Overdue(time.Now(), n.mesh.StepTime())
 }
 
 // Leads reports whether this node is the leader and is ready to serve requests itself.

@@ -160,6 +160,15 @@ func (m *Mesh) Connect(id member.ID) {
 	}
 }
 
+// Greet asks a member for its status at once. It dials the member if there is no link.
+func (m *Mesh) Greet(id member.ID) {
+	if l := m.Link(id); l != nil {
+		m.Ping(l)
+	} else {
+		m.Connect(id)
+	}
+}
+
 // CallBack dials a member that has pinged this node, unless a link exists. It dials even if an earlier
 // dial is in progress, because that dial may have begun while the member was down. Each dial includes a
 // ping, which can make the member call back in turn, so CallBack dials at most once per ping interval.

@@ -48,6 +48,10 @@ type Status struct {
 // ServesBelow reports whether the sender keeps its cluster running at a log version before floor.
 func (v *Status) ServesBelow(floor fsm.Version) bool { return max(v.Floor, v.Noted) < floor }
 
+// Serves reports whether the sender, which must be the leader, serves requests. One that has applied nothing has
+// restarted since its election.
+func (v *Status) Serves() bool { return !v.Health.Preparing && v.Applied > 0 }
+
 func (v *Status) process() peer.Process {
 	return peer.Process{Started: v.start(), LastFrame: v.LastFrame, LogVersion: v.Knows}
 }

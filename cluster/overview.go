@@ -157,8 +157,8 @@ func (n *Node) warnings() (w warning.List) {
 		}
 	}
 	w.Append(n.meetingView().Warnings())
-	if full := n.capacity.Full(); full != nil {
-		w.Add(n.fullWarning(full))
+	for _, s := range n.capacity.Shortages() {
+		w.Add(s.Warning(n.resourcesOf(s.Node)))
 	}
 	for _, id := range n.raft.Members() {
 		w.Append(diskWarnings(id.Node(), n.statusOf(id)))
@@ -166,28 +166,14 @@ func (n *Node) warnings() (w warning.List) {
 	return w
 }
 
-// fullWarning says why a node is full, and what to do.
-func (n *Node) fullWarning(full *fsm.FullNode) (kind, text string) {
+// resourcesOf returns the memory and disk use of the member with the given name.
+func (n *Node) resourcesOf(name string) mesh.Resources {
 	for _, id := range n.raft.Members() {
-		if id.Node() == full.Name {
-			return fullWarning(full, n.statusOf(id).Resources)
+		if id.Node() == name {
+			return n.statusOf(id).Resources
 		}
 	}
-	return fullWarning(full, mesh.Resources{})
-}
-
-// crowdedPercent is the share of a full node's memory from which its clients count as a cause.
-const crowdedPercent = 10
-
-// fullWarning describes a full node.
-func fullWarning(full *fsm.FullNode, r mesh.Resources) (kind, text string) {
-	crowded := r.Memory > 0 && 100*r.MemoryClients/r.Memory >= crowdedPercent
-	if full.On == fsm.OnMemory && crowded {
-		return warning.NodeCrowded, fmt.Sprintf("connections and requests take about %d%% of the memory of %s, which has too little left, so sends are rejected: "+
-			"use fewer connections and concurrent requests, or give it more memory. If it is still full then, ack or delete messages",
-			100*r.MemoryClients/r.Memory, full.Name)
-	}
-	return warning.NodeFull, full.Name + " has too little " + full.On + " left, so sends are rejected: ack or delete messages, or give it more " + full.On
+	return mesh.Resources{}
 }
 
 // clockWarnings names the members whose clocks are far off.

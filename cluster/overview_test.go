@@ -100,21 +100,3 @@ func TestOverviewShowsAJoiningNode(t *testing.T) {
 		}
 	})
 }
-
-func TestAFullNodeNamesItsClientsOnlyIfTheyTakeMuch(t *testing.T) {
-	for _, test := range []struct {
-		on      string
-		clients int64
-		kind    string
-		want    string
-	}{
-		{fsm.OnMemory, 30, "node_crowded", "connections and requests take about 30% of the memory of a,"},
-		{fsm.OnMemory, 9, "node_full", "a has too little memory left, so sends are rejected: ack or delete"},
-		{fsm.OnDisk, 30, "node_full", "a has too little disk left"},
-	} {
-		kind, got := fullWarning(&fsm.FullNode{Name: "a", On: test.on}, mesh.Resources{Memory: 100, MemoryClients: test.clients})
-		if kind != test.kind || !strings.HasPrefix(got, test.want) {
-			t.Errorf("%+v: %s: %s", test, kind, got)
-		}
-	}
-}

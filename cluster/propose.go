@@ -63,13 +63,13 @@ func (n *Node) noteOldData(r *fsm.Result) {
 // writes nothing. It judges by this node's state, once that has reached the log index or ctx has ended.
 func (n *Node) Rejection(ctx context.Context, index uint64, c fsm.Command) fsm.Result {
 	n.awaitApplied(ctx, index)
-	if full := n.capacity.Full(); full != nil {
-		r := full.Refusal()
-		n.noteOldData(&r)
-		return r
-	}
 	if c.Topic != "" {
 		n.router.Preview(ctx, &c)
+	}
+	if refusal := n.capacity.Judge(&c, n.capacity.Cost(&c, 1)); refusal != nil {
+		r := refusal.Full.Refusal()
+		n.noteOldData(&r)
+		return r
 	}
 	return n.replica.Rejection(&c)
 }

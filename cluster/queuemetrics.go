@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/spoolraft/spoolraft/cluster/internal/capacity"
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
@@ -45,11 +46,14 @@ var (
 	descQuietWaiting = desc("spoolraft_queue_quiet_waiting_seconds", "The longest time that a tenant below its limit has waited for its turn, or 0. It is absent without named tenants.", "spool", "queue")
 	descOmitted      = desc("spoolraft_queues_omitted", "Queues that have no metrics of their own.")
 
+	descHolderBytes = desc("spoolraft_full_holder_bytes", "What one of the ten largest queues, topics or channels that a full cluster rejects takes of a resource: memory, disk or keys. It is absent otherwise.", "resource", "spool", "queue", "topic", "channel")
+	descHolderItems = desc("spoolraft_full_holder_items", "The messages, results and keys of a holder in spoolraft_full_holder_bytes.", "resource", "spool", "queue", "topic", "channel", "item")
+
 	queueDescs = []*prometheus.Desc{
 		descSpoolDepth, descSpoolWaiting, descSpoolUsed, descSpoolFailedGroups, descSpoolDeadLetters, descSpoolStuck,
 		descSpoolExpired, descSpoolBlocked, descSpoolBlockedRatio, descSent, descAcked, descReplaced, descExpired, descBlocked,
 		descDepth, descOldest, descWaiting, descKeys, descPaused, descNacked, descConsumers, descLastReceive, descGroups, descDeadLettered, descStuck, descOmitted,
-		descTenants, descQuietWaiting, descDemand, descSpoolUnacked, descUnacked, descBlockedPart, descDeadLetters,
+		descTenants, descQuietWaiting, descDemand, descSpoolUnacked, descUnacked, descBlockedPart, descDeadLetters, descHolderBytes, descHolderItems,
 	}
 )
 
@@ -112,6 +116,7 @@ func (c stateCollector) queues(nowMs int64, ch series) {
 	for _, s := range spools {
 		s.report(ch)
 	}
+	reportHolders(c.n.capacity.Shortages(), ch)
 	reportTopics(topics, maxTopicsReported, ch)
 	reportSubscribers(topics, queues, spools, c.n.capacity.Resources(), image.PayloadSizes(), ch)
 	shown, leads := selectQueues(queues, maxQueuesReported), c.n.raft.Serving()
@@ -287,4 +292,18 @@ func selectQueues(queues []*queueSample, n int) []*queueSample {
 		})
 	}
 	return queues[:n]
+}
+
+// reportHolders reports the largest holders of each full resource.
+func reportHolders(shortages []capacity.Shortage, ch series) {
+	for _, s := range shortages {
+		for _, h := range s.Largest {
+			name := map[string]string{h.Kind: h.Name}
+			labels := []string{string(s.Resource), h.Spool, name[fsm.HolderQueue], name[fsm.HolderTopic], name[fsm.HolderChannel]}
+			ch.gauge(descHolderBytes, float64(s.Resource.Of(&h)), labels...)
+			for item, count := range map[string]uint64{"messages": h.Messages, "results": h.Results, "keys": h.Keys} {
+				ch.gauge(descHolderItems, float64(count), slices.Concat(labels, []string{item})...)
+			}
+		}
+	}
 }

@@ -202,12 +202,14 @@ func (n *Node) readState(q *fsm.Query, a *fsm.QueryResult) {
 
 // addShortages completes a diagnosis with what the members lack, which is not replicated.
 func (n *Node) addShortages(spool string, d *fsm.Diagnosis) {
-	if full := n.capacity.Full(); full != nil {
-		d.Lacking = full.On
+	send := func(queue string) *fsm.Command { return &fsm.Command{Op: fsm.OpSend, Spool: spool, Queue: queue} }
+	for _, queue := range [...]string{d.MostMemory, d.MostDisk} {
+		if r := n.capacity.Judge(send(queue), propose.Cost{}); r != nil && r.Full.Holder != "" && r.Retry == nil {
+			d.Lacking, d.Holder, d.Holds = r.Full.On, r.Full.Holder, r.Full.Holds
+			break
+		}
 	}
-	if d.MostKeys != "" {
-		d.LacksKeyMemory = n.capacity.LackingForKeys(&fsm.Command{Op: fsm.OpSend, Spool: spool, Queue: d.MostKeys}) != nil
-	}
+	d.LacksKeyMemory = n.capacity.JudgeKeys(send(d.MostKeys)) != nil
 }
 
 const errNotCaughtUp fsm.NotAppliedError = "this node has not caught up with the leader"

@@ -8,27 +8,37 @@ const (
 	OnDisk   = "disk"
 )
 
-// FullNode identifies a node that is out of memory or disk space. A follower cannot reject log entries, so
-// the leader protects it: while any node is full, the leader rejects every command that would grow the
-// state instead of proposing it. See [Machine.Grows].
+// FullNode identifies a node that is short of memory or disk space. A follower cannot reject log entries, so
+// the leader protects it, by rejecting commands that would grow the state instead of proposing them. See [Machine.Grows].
 type FullNode struct {
 	Name string
 	On   string // OnMemory or OnDisk
-	// KeysOf is set if the node lacks memory only for more deduplication keys of one queue, topic or channel.
-	// See [Machine.KeyHolder].
+	// KeysOf is set if the node lacks memory only for more deduplication keys of this [Holder].
 	KeysOf string
+	// Holder is the recipient of the command that holds too much, if there is one. It is never in another spool.
+	Holder string
+	Holds  string // its [Holding.Contents]
 }
 
-// keysOf precedes [FullNode.KeysOf] in a result.
-const keysOf = " with the deduplication keys of the "
+// keysOf precedes [FullNode.KeysOf] in a result, and holds precedes [FullNode.Holds].
+const (
+	keysOf = " with the deduplication keys of the "
+	holds  = " holds "
+)
 
 // Refusal returns the result for a command that was not proposed because the node f is full. The result
-// reuses [CodeSpoolFull], because a node of an earlier version may have to forward the result, and would
-// not know a new code.
+// reuses [CodeSpoolFull] and existing fields, because a node of an earlier version may have to forward the result.
 func (f *FullNode) Refusal() Result {
 	r := Result{Code: CodeSpoolFull, Quota: QuotaDataBytes, Payload: f.On + " " + f.Name}
 	if f.KeysOf != "" {
 		r.Payload += keysOf + f.KeysOf
+	}
+	if f.Holder != "" {
+		rest := holds + f.Holds
+		r.Reason = f.Holder + rest
+		if len(r.Reason) > MaxReasonBytes {
+			r.Reason = f.Holder[:MaxReasonBytes-len(rest)-len("...")] + "..." + rest
+		}
 	}
 	return r
 }
@@ -40,27 +50,40 @@ func (r *Result) FullNode() *FullNode {
 	if r.Code != CodeSpoolFull || !ok {
 		return nil
 	}
-	name, holder, _ := strings.Cut(name, keysOf)
-	return &FullNode{Name: name, On: on, KeysOf: holder}
+	f := &FullNode{On: on}
+	f.Name, f.KeysOf, _ = strings.Cut(name, keysOf)
+	if at := strings.LastIndex(r.Reason, holds); at >= 0 { // A queue may have the name "holds".
+		f.Holder, f.Holds = r.Reason[:at], r.Reason[at+len(holds):]
+	}
+	return f
 }
 
 func (f *FullNode) String() string {
 	if f.KeysOf != "" {
 		return "the node " + f.Name + " has no memory for more deduplication keys of the " + f.KeysOf + " until some expire or the node gets more memory"
 	}
-	return "the node " + f.Name + " has too little " + f.On + " left"
+	text := "the node " + f.Name + " has too little " + f.On + " left"
+	if f.Holder != "" {
+		text += ", and the " + f.Holder + holds + f.Holds
+	}
+	return text
 }
 
 // Advice tells a client why its request was rejected, and what to do.
 func (f *FullNode) Advice() string {
+	var holding string
+	if f.Holder != "" {
+		holding = "The " + f.Holder + holds + f.Holds + ", and may take no more of what is left. "
+	}
 	if f.KeysOf != "" {
-		return "The " + f.KeysOf + " holds as many deduplication keys as the memory of the node " + f.Name + " allows, so nothing was stored. " +
+		return "The node " + f.Name + " has too little memory for more deduplication keys of the " + f.KeysOf + ", so nothing was stored. " + holding +
 			"Consuming messages frees no keys. Wait for keys to expire or give that node more memory, and then retry. " +
 			"A shorter deduplication window needs fewer keys, but changing it forgets the current ones."
 	}
-	advice := "The node " + f.Name + " has too little " + f.On + " left, so nothing was stored. Consume messages or give that node more " + f.On + ", and then retry."
+	advice := "The node " + f.Name + " has too little " + f.On + " left, so nothing was stored. " + holding +
+		"Consume messages or give that node more " + f.On + ", and then retry. The cluster's status names the largest holders."
 	if f.On == OnMemory {
-		advice += " If the cluster's status says that connections and requests take the memory, use fewer of those instead."
+		advice += " If it says that connections and requests take the memory, use fewer of those instead."
 	}
 	return advice
 }

@@ -26,24 +26,6 @@ func (c *Command) claimsKey() bool {
 	return c.Op == OpClaim || (c.Op == OpClaimAndSend || c.Op == OpMarkAndSend) && c.WindowSeconds > 0
 }
 
-// KeyHolder describes the queue, topic or channel that would remember the command's deduplication keys, as
-// in "queue orders". It returns "" unless the keys of that holder already take minBytes.
-func (m *Machine) KeyHolder(c *Command, minBytes int64) string {
-	if c.claimsKey() {
-		if ch, ok := m.channels.Get(c.Name); ok && ch.claims.bytes() >= minBytes {
-			return "channel " + c.Name
-		}
-		return ""
-	}
-	switch q, ok := m.peekDestination(c, m.nowMs); {
-	case !ok || int64(q.keyCount())*queueKeyBytes < minBytes:
-		return ""
-	case c.Topic != "":
-		return "topic " + c.Topic
-	}
-	return "queue " + c.Queue
-}
-
 // AddsKey reports whether applying c, which must not carry several sends, would store a new deduplication
 // key.
 func (m *Machine) AddsKey(nowMs int64, c *Command) bool {

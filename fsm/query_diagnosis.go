@@ -70,8 +70,14 @@ const MaxFindings = 100
 type Diagnosis struct {
 	AtMs     int64
 	Troubles []Trouble // the most severe first
-	// Lacking is [OnMemory] or [OnDisk] if the cluster rejects sends. It is not replicated, so the node fills it in.
+	// Lacking is [OnMemory] or [OnDisk] if the cluster rejects sends to an examined queue. It is not replicated, so the node fills it in.
 	Lacking string `json:",omitempty"`
+	// Holder and Holds describe that queue, as in a [FullNode].
+	Holder string `json:",omitempty"`
+	Holds  string `json:",omitempty"`
+	// MostMemory and MostDisk are the examined queues that a full cluster rejects first. Only the node uses them.
+	MostMemory string `json:"-"`
+	MostDisk   string `json:"-"`
 	// MostKeys is the examined queue with the most deduplication keys, which is the first to run out of memory for them.
 	MostKeys string `json:",omitempty"`
 	// LacksKeyMemory says that the cluster rejects new keys of that queue. The node fills it in.
@@ -85,16 +91,13 @@ func (m *Machine) diagnose(nowMs int64, query *Query, a *QueryResult) {
 	if m.SpoolState(query.Spool) != CodeOK {
 		return
 	}
-	var mostKeys int64
+	var most Holding
 	examine := func(name string) bool {
 		q, exists := m.peek(query.Spool, name, nowMs)
 		if !exists {
 			return false
 		}
-		if keys := int64(q.keyCount()); keys > mostKeys {
-			mostKeys = keys
-			a.Diagnosis.MostKeys = name
-		}
+		a.Diagnosis.noteLargest(m.holdingOf(q), &most)
 		target, _ := m.peek(query.Spool, q.settings.DeadLetterQueue, nowMs)
 		for _, f := range q.examine(target, nowMs) {
 			if query.Queue != "" {
@@ -128,6 +131,19 @@ func (m *Machine) diagnose(nowMs int64, query *Query, a *QueryResult) {
 		second := &y.Findings[0]
 		return cmp.Or(cmp.Compare(second.Severity, first.Severity), cmp.Compare(first.Cause, second.Cause))
 	})
+}
+
+// noteLargest names the queue h in d wherever it takes more than the earlier ones, whose maxima are in most.
+func (d *Diagnosis) noteLargest(h Holding, most *Holding) {
+	if h.KeyMemory > most.KeyMemory {
+		most.KeyMemory, d.MostKeys = h.KeyMemory, h.Name
+	}
+	if h.Memory > most.Memory {
+		most.Memory, d.MostMemory = h.Memory, h.Name
+	}
+	if h.Disk > most.Disk {
+		most.Disk, d.MostDisk = h.Disk, h.Name
+	}
 }
 
 func (d *Diagnosis) add(f Finding) {

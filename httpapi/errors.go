@@ -304,6 +304,9 @@ func problemNodeFull(full *fsm.FullNode, oldBytes uint64) *problem {
 	if full.KeysOf != "" {
 		details["keysOf"] = full.KeysOf
 	}
+	if full.Holder != "" {
+		details["holder"], details["holds"] = full.Holder, full.Holds
+	}
 	return &problem{status: 507, kind: "node_full", details: details, message: full.Advice() + diskspace.OldDataSentence(oldBytes)}
 }
 

@@ -186,6 +186,9 @@ func IsCritical(used, limit int64) bool { return UntilCritical(used, limit) < 0 
 // UntilCritical returns how many more bytes may be used before [IsCritical] reports true.
 func UntilCritical(used, limit int64) int64 { return limit/100*criticalPercent - used }
 
+// Margin returns how many bytes lie between the level at which a process is full and the critical one.
+func Margin(limit int64) int64 { return limit / 100 * (criticalPercent - fullPercent) }
+
 // Changed returns a channel that is closed when the result of [Memory.Full] changes.
 func (m *Memory) Changed() <-chan struct{} {
 	if m == nil {

@@ -33,10 +33,11 @@ func New(cfg Config) *Controller { return &Controller{cfg: cfg} }
 func (a *Controller) Accept(items ...*propose.Item) {
 	items = a.cfg.Versions.Filter(items)
 	batch := items[:0]
+	var r run
 	for _, i := range items {
 		if commitIndex, claimed := a.claimAhead(i); claimed {
 			a.followSend(i, commitIndex)
-		} else if a.screen(i) {
+		} else if a.screen(i, &r) {
 			batch = append(batch, i)
 		}
 	}
@@ -46,11 +47,11 @@ func (a *Controller) Accept(items ...*propose.Item) {
 }
 
 // screen reports whether a command should go to the batcher now. If not, screen has arranged for its outcome.
-func (a *Controller) screen(i *propose.Item) (submit bool) {
+func (a *Controller) screen(i *propose.Item, r *run) (submit bool) {
 	// A receive in a larger call follows settlements, which may unblock a message.
 	isLoneReceive := receives(i.Command()) && i.IsAlone()
 	switch {
-	case !a.admit(i):
+	case !a.admit(i, r):
 	case isLoneReceive && !a.mayFindMessage(i.Command()):
 		a.cfg.Confirmer.Confirm(func(leads bool) { a.settleEmptyReceive(i, leads) })
 	case probes(i.Command()):
@@ -121,11 +122,7 @@ func (a *Controller) ration(i *propose.Item) bool {
 	}
 	count, moves := a.cfg.Replica.Ration(i.Command(), a.cfg.Capacity.Exhausted())
 	if i.Command().NoFailedState && moves < fsm.MaxReceiveCount {
-		plain := *i.Command()
-		// Memory is short, and with NoFailedState the receive could dead-letter too many failed messages at once.
-		// The leader dead-letters them in the background instead, a limited number at a time.
-		plain.NoFailedState = false
-		i.Replace(&plain)
+		moveNothing(i) // It could dead-letter too many failed messages at once.
 	}
 	if count > 0 && count < i.Command().Count && i.Command().Count <= fsm.MaxReceiveCount {
 		fewer := *i.Command()
@@ -133,4 +130,12 @@ func (a *Controller) ration(i *propose.Item) bool {
 		i.Replace(&fewer)
 	}
 	return count > 0
+}
+
+// moveNothing keeps a receive with [fsm.Command.NoFailedState] from dead-lettering failed messages. The leader moves
+// them in the background instead, as far as there is room.
+func moveNothing(i *propose.Item) {
+	plain := *i.Command()
+	plain.NoFailedState = false
+	i.Replace(&plain)
 }

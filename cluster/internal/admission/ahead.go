@@ -78,7 +78,7 @@ func (a *Controller) followSend(i *propose.Item, commitIndex uint64) {
 		case committed && !rationed:
 			a.cfg.Batcher.Submit(i)
 			a.cfg.Batcher.Expedite()
-		case a.screen(i):
+		case a.screen(i, new(run)):
 			a.cfg.Batcher.Submit(i)
 		}
 	})

@@ -1,6 +1,9 @@
 package admission
 
 import (
+	"slices"
+
+	"github.com/spoolraft/spoolraft/cluster/internal/capacity"
 	"github.com/spoolraft/spoolraft/cluster/internal/propose"
 	"github.com/spoolraft/spoolraft/cluster/internal/publish"
 	"github.com/spoolraft/spoolraft/fsm"
@@ -37,17 +40,33 @@ func (a *Controller) copiesCost(c *fsm.Command) (cost propose.Cost) {
 // mayRepeat reports whether a send can be a duplicate.
 func mayRepeat(send *fsm.Command) bool { return send.Keyed || send.Call != nil }
 
+// run follows consecutive commands of one call that have the same destination. The state shows none of them yet, so
+// they are judged together.
+type run struct {
+	call                propose.CallID
+	spool, queue, topic string
+	cost                propose.Cost
+	retry               error // set once a command must be retried, because later ones must not overtake it
+}
+
+// extend adds a command to the run, or begins a new run with it.
+func (r *run) extend(i *propose.Item, cost propose.Cost) {
+	c := i.Command()
+	if i.IsAlone() || i.Call() != r.call {
+		*r = run{call: i.Call()}
+	}
+	if c.Spool != r.spool || c.Queue != r.queue || c.Topic != r.topic {
+		*r = run{call: r.call, spool: c.Spool, queue: c.Queue, topic: c.Topic}
+	}
+	r.cost = r.cost.Plus(cost)
+}
+
 // admit charges a command, and reports whether it may go on to the batcher. If not, admit sees to the
 // command's outcome.
-func (a *Controller) admit(i *propose.Item) bool {
+func (a *Controller) admit(i *propose.Item, r *run) bool {
 	c := i.Command()
 	if !c.Stores() {
-		if c.Reason != "" && a.cfg.Capacity.Full() != nil {
-			bare := *c
-			bare.Reason = "" // The text would grow the state, but the lease must be able to end.
-			i.Replace(&bare)
-		}
-		return true
+		return a.cfg.Capacity.Full() == nil || a.admitWhileFull(i)
 	}
 	copies := a.copiesCost(c)
 	if copies.Disk > propose.MaxPartBytes && c.Divisible() {
@@ -55,25 +74,61 @@ func (a *Controller) admit(i *propose.Item) bool {
 		return false
 	}
 	i.Charge(int(copies.Disk))
-	full := a.charge(i, copies.Plus(a.cfg.Capacity.Cost(c, 1)))
-	return full == nil || !a.reject(i, full)
+	cost := copies.Plus(a.cfg.Capacity.Cost(c, 1))
+	r.extend(i, cost)
+	if r.retry != nil && c.Adds() {
+		i.Refuse(r.retry)
+		return false
+	}
+	switch refusal := a.charge(i, cost, r.cost); {
+	case refusal == nil:
+		return true
+	case refusal.Retry == nil:
+		return !a.reject(i, refusal)
+	case a.anyNeeds(c, refusal):
+		r.retry = refusal.Retry
+		i.Refuse(r.retry)
+		return false
+	}
+	return true
 }
 
-// charge enters a command's cost in the ledger, and returns the member that has no room for the command,
-// or nil.
-//
-// An ack with a send or a result removes one message as it stores something, so a full cluster accepts it for as long as its
-// cost fits and no member is almost out of memory.
-func (a *Controller) charge(i *propose.Item, cost propose.Cost) *fsm.FullNode {
+// admitWhileFull is like [Controller.admit] for a command that stores nothing new.
+func (a *Controller) admitWhileFull(i *propose.Item) bool {
 	c := i.Command()
-	if full := a.cfg.Capacity.Full(); full != nil && (!c.Exchanges() || a.cfg.Capacity.Critical()) {
-		return full
+	switch {
+	case c.Reason != "":
+		bare := *c
+		bare.Reason = "" // The text would grow the state, but the lease must be able to end.
+		i.Replace(&bare)
+	case c.Op == fsm.OpDeadLetter, c.Op == fsm.OpWork:
+		if a.cfg.Capacity.Judge(c, propose.Cost{}) != nil {
+			i.Refuse(propose.ErrCritical) // Only the leader proposes these, and it tries again.
+			return false
+		}
+	case receives(c) && c.NoFailedState:
+		if a.cfg.Capacity.Judge(&fsm.Command{Op: fsm.OpDeadLetter, Spool: c.Spool, Queue: c.Queue}, propose.Cost{}) != nil {
+			moveNothing(i)
+		}
 	}
-	if full := a.cfg.Capacity.Lacking(c, a.underWay.Enter(i, cost)); full != nil {
+	return true
+}
+
+// charge enters a command's cost in the ledger, and returns its refusal, or nil. The refusal for keys comes last,
+// because it leaves a command without a new key unchecked.
+func (a *Controller) charge(i *propose.Item, cost, costOfRun propose.Cost) *capacity.Refusal {
+	c := i.Command()
+	if refusal := a.cfg.Capacity.Judge(c, costOfRun); refusal != nil {
+		return refusal
+	}
+	if refusal := a.cfg.Capacity.Lacking(c, a.underWay.Enter(i, cost)); refusal != nil {
 		i.Refund()
-		return full
+		return refusal
 	}
-	return a.cfg.Capacity.LackingForKeys(c)
+	if refusal := a.cfg.Capacity.Pace(c); refusal != nil {
+		return refusal
+	}
+	return a.cfg.Capacity.JudgeKeys(c)
 }
 
 // reject rejects a command if it needs the room that a member lacks, and reports whether it has taken over
@@ -82,21 +137,21 @@ func (a *Controller) charge(i *propose.Item, cost propose.Cost) *fsm.FullNode {
 //
 // A retry of a stored send must not be rejected. If this node has been deposed, a new leader may have
 // stored the send without this node's knowledge, so this node confirms its leadership first.
-func (a *Controller) reject(i *propose.Item, full *fsm.FullNode) bool {
-	c := i.Command()
+func (a *Controller) reject(i *propose.Item, refusal *capacity.Refusal) bool {
+	c, full := i.Command(), &refusal.Full
 	if sends := c.Sends(); len(sends) > 0 {
 		c = &sends[0]
 		for next := 1; next < len(sends); next++ {
-			if a.needs(&sends[next], full) {
+			if a.needs(&sends[next], refusal) {
 				i.Truncate(next, full)
 				break
 			}
 		}
 	}
 	switch {
-	case c.Op == fsm.OpSendMany, c.Op == fsm.OpAckMany: // The dispatcher then submits them one by one, so each is judged alone.
+	case isBundle(c): // The dispatcher then submits its commands one by one, so each is judged alone.
 		i.Resolve(full.Refusal())
-	case !a.needs(c, full):
+	case !a.needs(c, refusal):
 		return false
 	case c.Op == fsm.OpSend && !mayRepeat(c):
 		i.Resolve(full.Refusal())
@@ -105,7 +160,7 @@ func (a *Controller) reject(i *propose.Item, full *fsm.FullNode) bool {
 			switch {
 			case !leads:
 				i.Refuse(fsm.ErrNoLeader)
-			case a.needs(c, full):
+			case a.needs(c, refusal):
 				i.Resolve(full.Refusal())
 			default:
 				a.cfg.Batcher.Submit(i)
@@ -115,16 +170,29 @@ func (a *Controller) reject(i *propose.Item, full *fsm.FullNode) bool {
 	return true
 }
 
+func isBundle(c *fsm.Command) bool { return c.Op == fsm.OpSendMany || c.Op == fsm.OpAckMany }
+
+// anyNeeds is like [Controller.needs], but also takes a command that carries others.
+func (a *Controller) anyNeeds(c *fsm.Command, refusal *capacity.Refusal) bool {
+	if sends := c.Sends(); len(sends) > 0 {
+		return slices.ContainsFunc(sends, func(send fsm.Command) bool { return a.needs(&send, refusal) })
+	}
+	return isBundle(c) || a.needs(c, refusal)
+}
+
 // needs reports whether a command needs the room that a member lacks. A send does not if it is a
 // duplicate, that is, if its deduplication key is in flight in the batcher or the replica knows its key or its call. The
 // batcher forgets a key after the replica has stored it, so needs asks the batcher first. In the opposite
 // order, both checks could miss the key.
-func (a *Controller) needs(c *fsm.Command, full *fsm.FullNode) bool {
+func (a *Controller) needs(c *fsm.Command, refusal *capacity.Refusal) bool {
 	switch {
 	case a.cfg.Batcher.HasKeyInFlight(c):
 		return false
-	case full.KeysOf != "":
+	case refusal.Scope == capacity.IfItAddsKey:
 		return a.cfg.Replica.AddsKey(c)
+	case refusal.Scope == capacity.IfItPassesOn:
+		_, passesOn := a.cfg.Replica.Source(c)
+		return passesOn
 	}
 	return a.cfg.Replica.Grows(c)
 }

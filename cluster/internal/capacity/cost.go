@@ -44,29 +44,43 @@ type limits struct {
 	disk   room // the value that [Disk.spent] may reach
 	memory room // for the commands under way
 	keys   room // for all deduplication keys
+
+	memoryMargin margin         // of the member with the least memory left
+	full         []fsm.FullNode // at most one for the memory, and then at most one for the disk
 }
 
 // minMemoryRoom is the room for commands under way that even the smallest node has when it becomes full.
-// Beyond that point, [Monitor.Full] and [Monitor.Critical] decide.
+// Beyond that point, [Monitor.Judge] decides.
 const minMemoryRoom = 8 << 20
 
-// Lacking returns a member that has no room for a command, or nil. The cost is that of all commands under
-// way, including this one.
-func (c *Monitor) Lacking(cmd *fsm.Command, underWay propose.Cost) *fsm.FullNode {
+// Lacking returns the refusal of a command that does not fit beside the others that are under way, or nil. The cost
+// is that of all of them, including this one.
+func (c *Monitor) Lacking(cmd *fsm.Command, underWay propose.Cost) *Refusal {
+	var lack Shortage
 	switch l := c.limits.Load(); {
 	case c.cfg.Disk.spent.Load()+underWay.Disk > l.disk.bytes:
-		return &fsm.FullNode{Name: l.disk.member.Node(), On: fsm.OnDisk}
+		lack = Shortage{Resource: DiskSpace, Node: l.disk.member.Node()}
 	case underWay.Memory+int64(cmd.DataBytes()) > l.memory.bytes:
-		return &fsm.FullNode{Name: l.memory.member.Node(), On: fsm.OnMemory}
+		lack = Shortage{Resource: Memory, Node: l.memory.member.Node()}
+	default:
+		return nil
 	}
-	return nil
+	s := c.shortageOf(lack.Resource)
+	withinShare := s != nil && cmd.Adds() // It has passed [Monitor.Judge].
+	return lack.refusal(withinShare && s.mayRecover())
 }
 
 func (c *Monitor) measureLimits() *limits {
-	l := &limits{disk: c.diskLimit(), memory: unlimited, keys: unlimited}
+	l := &limits{disk: c.diskLimit(), memory: unlimited, keys: unlimited, full: c.fullNodes()}
+	leastLeft := unlimited.bytes
 	count := func(id member.ID, used, limit int64) {
 		if limit > 0 {
-			l.memory = l.memory.least(room{id, max(budget.UntilCritical(used, limit), minMemoryRoom)})
+			left := budget.UntilCritical(used, limit)
+			if left < leastLeft {
+				leastLeft = left
+				l.memoryMargin = newMargin(budget.Margin(limit), left)
+			}
+			l.memory = l.memory.least(room{id, max(left, minMemoryRoom)})
 			l.keys = l.keys.least(room{id, keysShare(limit)})
 		}
 	}

@@ -122,6 +122,12 @@ func (d *Disk) room(free, size uint64) int64 {
 	return int64(free) - (int64(d.kept(size))+d.snapshotSpace())/2
 }
 
+// marginSize returns the [Disk.room] of this node's disk at the moment when it becomes low.
+func (d *Disk) marginSize() int64 {
+	size := d.sizeBytes.Load()
+	return d.room(d.kept(size), size)
+}
+
 // spend records the cost of applied commands. It asks for a check once they may have used a quarter of the
 // space above the reserve, so measurements become more frequent as the disk fills.
 func (d *Disk) spend(bytes int64) {

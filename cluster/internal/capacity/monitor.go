@@ -3,6 +3,7 @@ package capacity
 import (
 	"log/slog"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -33,7 +34,6 @@ type Config struct {
 type Monitor struct {
 	cfg Config
 
-	full      atomic.Pointer[fsm.FullNode]
 	critical  atomic.Bool
 	exhausted atomic.Bool
 	reserved  atomic.Int64 // the bytes that [Monitor.reserve] has set aside in the memory budget
@@ -41,17 +41,28 @@ type Monitor struct {
 	limits    atomic.Pointer[limits]
 	keyBytes  atomic.Int64 // the memory that deduplication keys took when they were last counted
 	uncounted atomic.Int64 // how much the state has grown since then
+
+	censusMu sync.Mutex
+	census   census
+	pacer    pacer
 }
 
 // NewMonitor returns a monitor that reports no shortage until its first update.
 func NewMonitor(cfg Config) *Monitor {
 	c := &Monitor{cfg: cfg}
-	c.limits.Store(&limits{unlimited, unlimited, unlimited})
+	c.limits.Store(&limits{disk: unlimited, memory: unlimited, keys: unlimited})
 	return c
 }
 
-// Full returns the member whose lack of memory or disk space makes the cluster reject sends, or nil.
-func (c *Monitor) Full() *fsm.FullNode { return c.full.Load() }
+// Full returns a member whose lack of memory or disk space makes the cluster reject its largest holders, or nil.
+func (c *Monitor) Full() *fsm.FullNode { return c.limits.Load().firstFull() }
+
+func (l *limits) firstFull() *fsm.FullNode {
+	if len(l.full) == 0 {
+		return nil
+	}
+	return &l.full[0]
+}
 
 // Critical reports whether a member has almost no memory left.
 func (c *Monitor) Critical() bool { return c.critical.Load() }
@@ -112,14 +123,15 @@ func (c *Monitor) Update() {
 	// have replaced the state.
 	c.reserve()
 	c.countKeys()
-	c.limits.Store(c.measureLimits())
-	now := c.fullNode()
-	was := c.full.Swap(now)
+	c.pacer.forget(time.Now())
+	measured := c.measureLimits()
+	now := measured.firstFull()
+	was := c.limits.Swap(measured).firstFull()
 	c.critical.Store(c.isCritical(0))
 	c.exhausted.Store(c.isCritical(c.reserved.Load()))
 	switch {
 	case now != nil && (was == nil || *was != *now):
-		c.cfg.Log.Warn("a node is full: sends are rejected until messages are removed or the node gets more capacity"+orPrune(c.OldBytes(now)), "full", now.Name, "on", now.On)
+		c.cfg.Log.Warn("a node is full: sends to the largest queues are rejected until messages are removed or the node gets more capacity"+orPrune(c.OldBytes(now)), "full", now.Name, "on", now.On)
 	case now == nil && was != nil:
 		c.cfg.Log.Info("the cluster has capacity again and accepts sends")
 	}
@@ -134,9 +146,18 @@ func (c *Monitor) isCritical(except int64) bool {
 	})
 }
 
-// fullNode returns a member whose lack of memory or disk space must stop all sends, or nil. A single
-// member that is out of memory is enough, because every member has to apply every committed entry.
-func (c *Monitor) fullNode() *fsm.FullNode {
+func (c *Monitor) fullNodes() (all []fsm.FullNode) {
+	for _, full := range [...]*fsm.FullNode{c.fullMemory(), c.fullDisk()} {
+		if full != nil {
+			all = append(all, *full)
+		}
+	}
+	return all
+}
+
+// fullMemory returns a member that is out of memory, or nil. A single one is enough, because every member has to
+// apply every committed entry.
+func (c *Monitor) fullMemory() *fsm.FullNode {
 	if c.cfg.Memory.Full() {
 		return &fsm.FullNode{Name: c.cfg.Raft.Self().Node(), On: fsm.OnMemory}
 	}
@@ -145,7 +166,7 @@ func (c *Monitor) fullNode() *fsm.FullNode {
 			return &fsm.FullNode{Name: id.Node(), On: fsm.OnMemory}
 		}
 	}
-	return c.fullDisk()
+	return nil
 }
 
 // lacksMemory reports whether a member's memory is full. For a member that is down, it compares this
@@ -155,7 +176,7 @@ func (c *Monitor) lacksMemory(id member.ID) bool {
 	if v, up := c.cfg.Mesh.View(id); up {
 		return v.Lacks == fsm.OnMemory
 	}
-	limit, was := c.cfg.MemoryLimit(id), c.full.Load()
+	limit, was := c.cfg.MemoryLimit(id), c.Full()
 	return limit > 0 && budget.IsFull(c.cfg.Memory.Used(), limit, was != nil && was.Name == id.Node())
 }
 

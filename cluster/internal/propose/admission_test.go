@@ -60,7 +60,7 @@ func TestACallThatHasStartedOutlastsItsDeadline(t *testing.T) {
 		c.items[i].cmd = &cmd
 	}
 	items := c.begin()
-	c.expect(items, callID{number: 1})
+	c.expect(items, CallID{number: 1})
 	items[0].take()
 	if !c.awaitAdmission(t.Context(), items[0], new(budget.Deadline)) || !items[2].take() {
 		t.Error("the rest of the call was withdrawn")

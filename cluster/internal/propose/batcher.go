@@ -138,7 +138,7 @@ func (b *Batcher) Submit(items ...*Item) (allQueued bool) {
 		err  error
 	}
 	var refused []refusal
-	var overflowed callID // Once a command of a DoAll call does not fit into the queue, the call's later commands are rejected too, to keep them in order.
+	var overflowed CallID // Once a command of a DoAll call does not fit into the queue, the call's later commands are rejected too, to keep them in order.
 	b.mu.Lock()
 	b.queue.dropWithdrawn()
 	for i := range b.queue.limiter.withLanes(items) {
@@ -147,7 +147,7 @@ func (b *Batcher) Submit(items ...*Item) (allQueued bool) {
 			refused = append(refused, refusal{item: i, err: fsm.ErrNoLeader})
 		case diskErr != nil && (diskErr != ErrDiskFull || i.cmd.Stores()):
 			refused = append(refused, refusal{item: i, err: diskErr})
-		case !b.queue.fits(i, b.maxQueuedBytes), i.call != (callID{}) && (i.call == overflowed || i.call.from.overflowed(i.call.number)):
+		case !b.queue.fits(i, b.maxQueuedBytes), i.call != (CallID{}) && (i.call == overflowed || i.call.from.overflowed(i.call.number)):
 			overflowed = i.call
 			i.call.from.noteOverflow(i.call.number)
 			refused = append(refused, refusal{item: i, err: ErrBusy})

@@ -61,7 +61,7 @@ func (c *call) begin() []*Item {
 
 // expect prepares the call to wait for the outcomes of items, which are about to be submitted. It marks
 // each item as queued and its outcome as pending.
-func (c *call) expect(items []*Item, id callID) {
+func (c *call) expect(items []*Item, id CallID) {
 	c.left, c.done = len(items), make(chan struct{})
 	for _, i := range items {
 		i.call = id

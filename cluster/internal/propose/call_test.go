@@ -17,7 +17,7 @@ func offered(b *Batcher, number uint64, late func(fsm.Result), keys ...string) *
 		c.items[slot].cmd = &cmd
 	}
 	items := c.begin()
-	c.expect(items, callID{number: number})
+	c.expect(items, CallID{number: number})
 	b.Submit(items...)
 	return c
 }

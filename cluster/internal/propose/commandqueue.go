@@ -138,10 +138,10 @@ func (q *commandQueue) takeExpress() (b batch) {
 	if q.express == 0 {
 		return b
 	}
-	passed, full := make(map[callID]bool), false
+	passed, full := make(map[CallID]bool), false
 	q.items = slices.DeleteFunc(q.items, func(i *Item) bool {
 		switch {
-		case full || i.call != (callID{}) && passed[i.call]:
+		case full || i.call != (CallID{}) && passed[i.call]:
 			return false
 		case i.lane != laneExpress:
 			passed[i.call] = true

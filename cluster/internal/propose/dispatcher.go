@@ -31,7 +31,7 @@ type DispatcherConfig struct {
 // Dispatcher submits the commands that originate on this node, and waits for their outcomes.
 type Dispatcher struct {
 	cfg   DispatcherConfig
-	calls atomic.Uint64 // counts the rounds of DoAll, to give each its [callID]
+	calls atomic.Uint64 // counts the rounds of DoAll, to give each its [CallID]
 }
 
 // NewDispatcher returns a dispatcher.
@@ -104,7 +104,7 @@ func (d *Dispatcher) dispatch(ctx context.Context, c *call) {
 			return
 		}
 		changed := d.cfg.Raft.Changed()
-		var id callID
+		var id CallID
 		if len(c.items) > 1 {
 			id.number = d.calls.Add(1)
 		}

@@ -116,7 +116,7 @@ func TestATracedCommandIsForwardedWithItsSpan(t *testing.T) {
 		c := newCall(1, nil)
 		c.items[0].cmd, c.items[0].span = &cmd, span
 		items := c.begin()
-		c.expect(items, callID{})
+		c.expect(items, CallID{})
 		f.Submit(items...)
 		fr, err := peer.ReadFrame(there)
 		if err != nil {

@@ -12,7 +12,7 @@ import (
 // This file encodes forwarded commands and their results.
 
 // appendProposal encodes the commands that a follower forwards to the leader. The commands are preceded by
-// a list of runs, which says which commands were submitted together in one DoAll call (see [callID]). A
+// a list of runs, which says which commands were submitted together in one DoAll call (see [CallID]). A
 // run covers consecutive commands of the same call, and consists of their count and the call's number.
 func appendProposal(dst []byte, items []*Item) []byte {
 	if dst == nil {

@@ -18,7 +18,7 @@ func FuzzFrame(f *testing.F) {
 		peer.FramePing:    []byte("{}"),
 		peer.FrameConfirm: make([]byte, 8),
 		peer.FrameResults: appendResults(nil, 0, []fsm.Outcome{{Result: fsm.Result{Code: 1}}, {Err: fsm.ErrNoLeader}}),
-		peer.FramePropose: appendProposal(nil, []*Item{{cmd: &cmd}, {cmd: &cmd, call: callID{number: 300}}}),
+		peer.FramePropose: appendProposal(nil, []*Item{{cmd: &cmd}, {cmd: &cmd, call: CallID{number: 300}}}),
 	} {
 		f.Add(peer.Frame{Type: typ, ID: 1, Payload: payload}.Append(nil))
 	}
@@ -70,7 +70,7 @@ func TestProposals(t *testing.T) {
 	var items []*Item
 	for _, call := range []uint64{0, 0, 7, 7, 7, 300, 0} {
 		cmd := keyed("q", key(len(items)), "x")
-		items = append(items, &Item{cmd: &cmd, call: callID{number: call}})
+		items = append(items, &Item{cmd: &cmd, call: CallID{number: call}})
 	}
 	data := appendProposal(nil, items)
 	runs, cmds, err := proposalOf(data)
@@ -131,7 +131,7 @@ func rewritten(f peer.Frame) (again []byte, err error) {
 	var items []*Item
 	for _, run := range runs {
 		for range run.commands {
-			items = append(items, &Item{cmd: &cmds[len(items)], call: callID{number: run.call}})
+			items = append(items, &Item{cmd: &cmds[len(items)], call: CallID{number: run.call}})
 		}
 	}
 	return appendProposal(again, items), nil

@@ -14,7 +14,7 @@ type Item struct {
 	cmd   *fsm.Command
 	to    sink
 	slot  int // the number by which the receiver of the outcome (the field "to") identifies the command
-	call  callID
+	call  CallID
 	held  heldKeys
 	span  trace.Span // nil if the command is not traced
 	state atomic.Int32
@@ -35,6 +35,9 @@ const (
 
 // Command returns the item's command.
 func (i *Item) Command() *fsm.Command { return i.cmd }
+
+// Call identifies the call that the item belongs to, unless it [Item.IsAlone].
+func (i *Item) Call() CallID { return i.call }
 
 // Replace substitutes c for the item's command. Call it only before the item is submitted.
 func (i *Item) Replace(c *fsm.Command) { i.cmd = c }
@@ -86,10 +89,10 @@ func commandBytes(c *fsm.Command) int {
 
 const itemOverheadBytes = 64
 
-// callID identifies the round of [Dispatcher.DoAll] that a command belongs to. Commands of the same call
+// CallID identifies the round of [Dispatcher.DoAll] that a command belongs to. Commands of the same call
 // may share a deduplication key without being rejected as concurrent duplicates. A command that is
-// submitted alone has the zero callID.
-type callID struct {
+// submitted alone has the zero CallID.
+type CallID struct {
 	from   *Receiver // nil if the call was made on this node
 	number uint64
 }

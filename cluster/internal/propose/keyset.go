@@ -63,7 +63,7 @@ type keySet struct {
 }
 
 // flight records that a key is in flight. Several commands can hold the key at once, for example those
-// that one DoAll call submitted together (see [callID]).
+// that one DoAll call submitted together (see [CallID]).
 type flight struct {
 	first *Item // the item that put the key in flight
 	items int
@@ -102,7 +102,7 @@ func (s *keySet) enter(i *Item, always bool) bool {
 			// The key counts as free. The withdrawn item that holds it is still in the queue, but will never be
 			// proposed, and its caller has already received an error.
 			inherited = append(inherited, k)
-		case !always && f.first != i && (i.call == callID{} || i.call != f.first.call):
+		case !always && f.first != i && (i.call == CallID{} || i.call != f.first.call):
 			s.remove(keys[:n])
 			return false
 		}

@@ -46,7 +46,7 @@ func classify(call []*Item) (storedBytes int) {
 }
 
 // IsAlone reports whether the item is the only command of its call.
-func (i *Item) IsAlone() bool { return i.call == callID{} }
+func (i *Item) IsAlone() bool { return i.call == CallID{} }
 
 // IsSmallCall reports whether the item is a whole call of the smallest kind. It need not have been submitted.
 func (i *Item) IsSmallCall() bool { return i.IsAlone() && kindOf(i, limitedBytes(i)) == kindSmall }

@@ -33,7 +33,7 @@ func TestOverloadRefusesSendsOfAnySizeButNoAcks(t *testing.T) {
 		if admits(send) {
 			t.Error("a large send was admitted")
 		}
-		small := &Item{cmd: &fsm.Command{Op: fsm.OpSend, Payload: strings.Repeat("x", 1000)}, call: callID{number: 1}}
+		small := &Item{cmd: &fsm.Command{Op: fsm.OpSend, Payload: strings.Repeat("x", 1000)}, call: CallID{number: 1}}
 		if admits(slices.Repeat([]*Item{small}, 100)...) {
 			t.Error("a large batch of small sends was admitted")
 		}

@@ -18,7 +18,7 @@ func TestABatchIsSmallOnlyAsAWhole(t *testing.T) {
 	send := keyed("q", "k", strings.Repeat("x", 1000))
 	for count, want := range map[int]bool{10: true, 100: false} {
 		bundle, _ := fsm.Bundled(slices.Repeat([]fsm.Command{send}, count), MaxBatchBytes)
-		for _, items := range [][]*Item{{{cmd: &bundle}}, slices.Repeat([]*Item{{cmd: &send, call: callID{number: 1}}}, count)} {
+		for _, items := range [][]*Item{{{cmd: &bundle}}, slices.Repeat([]*Item{{cmd: &send, call: CallID{number: 1}}}, count)} {
 			if new(byteLimiter).assign(items); (items[0].lane == laneExpress) != want {
 				t.Errorf("%d messages in %d commands: overtaking is %t", count, len(items), !want)
 			}
@@ -276,7 +276,7 @@ func TestFramesKeepSmallCallsApartAndAllCallsInOrder(t *testing.T) {
 		dice, o := rand.New(rand.NewPCG(seed, 0)), new(outcomes)
 		f := &Forwarder{pumping: true} // The test takes the frames itself, as if the leader responded at once.
 		var inFlight []*sentFrame
-		nextSlot, unsent := map[callID]int{}, 0
+		nextSlot, unsent := map[CallID]int{}, 0
 		for call := uint64(1); call <= 100 || len(inFlight) > 0; call++ {
 			if call <= 100 {
 				items, size := make([]*Item, 1+dice.IntN(2)*dice.IntN(60)), 16<<dice.IntN(13)

@@ -70,7 +70,7 @@ func TestALaterFrameDoesNotOvertakeOneThatFoundTheQueueFull(t *testing.T) {
 	from := NewReceiver(ReceiverConfig{})
 	submit := func(slot int, call uint64) error {
 		i := o.item(slot, fsm.Command{Op: fsm.OpSend})
-		i.call = callID{from, call}
+		i.call = CallID{from, call}
 		b.Submit(i)
 		return o.got[slot].Err
 	}

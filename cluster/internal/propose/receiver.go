@@ -90,9 +90,9 @@ func (r *Receiver) Handle(f peer.Frame) error {
 	all, items := make([]Item, len(cmds)), make([]*Item, len(cmds))
 	slot, commands := 0, 0
 	for _, run := range runs {
-		var call callID
+		var call CallID
 		if run.call != 0 {
-			call = callID{r, run.call}
+			call = CallID{r, run.call}
 		}
 		for range run.commands {
 			i := &all[slot]

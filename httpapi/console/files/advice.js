@@ -24,13 +24,13 @@ const warns = (now, kind) => now.warningDetails?.some(warning => warning.kind ==
 
 const stalled = now => warns(now, 'writes_stalled');
 
-/** Whether a warning, which has the remedy, names clients as the cause of a full node. */
-const crowded = now => warns(now, 'node_crowded');
+const full = now => warns(now, 'node_full') || warns(now, 'node_crowded');
 
 /** The cluster's health as a colour, a label and a sentence. */
 export function verdict(now) {
   if (stalled(now)) return ['bad', 'Writes stalled', `${now.leader} is the leader, but completes no writes. ${healthyVoters(now)}.`];
   if (!now.healthy) return ['bad', now.leader ? 'No quorum' : 'No leader', `${now.leader ? `${now.leader} is the leader, but only` : `There is no leader. As ${now.seenBy} sees it,`} ${healthyVoters(now)}.`];
+  if (full(now)) return ['bad', 'Full', `${now.leader} is the leader, but the largest queues get no new messages. ${healthyVoters(now)}.`];
   const ill = now.nodes.filter(node => stateOf(node)[1] !== 'good').length;
   const spare = now.mayFail ? ` The cluster can tolerate ${plural(now.mayFail, 'failure')}.` : now.voters > 1 ? ' One more failure would lose the quorum.' : '';
   const weakened = now.mayFail < now.votersWell - Math.floor(now.voters / 2) - 1; // by a broken link or a slow disk
@@ -51,11 +51,11 @@ export function aboutNodes(now) {
     now.healthy && of(lost, 'bad', () => 'is unreachable', 'Restart it. If its disk is lost, start it with an empty data directory and the same name.'),
     of(those(node => node.outdated), 'bad', () => 'runs a version that cannot read the log', 'It counts as lost. Start it with the version that the other nodes run.'),
     those(node => node.reachable && node.behind).map(node => notice('warn', `${node.name} does not keep up with the log: ${node.behindDetail}.`, 'Stop no other node until it has caught up.')),
-    of(those(node => node.full === 'memory'), 'bad', () => 'is short of memory', crowded(now) ? 'Sends are rejected.' : 'Sends are rejected. Consume the backlog or give the node more memory.'),
-    of(those(node => node.full === 'disk' && !node.diskFull), 'bad', () => 'is short of disk space', 'Sends are rejected once this is true of a quorum. Consume the backlog or enlarge the disk.'),
+    of(those(node => node.full === 'memory'), 'bad', () => 'is short of memory', 'Sends to the largest queues are rejected.'),
+    of(those(node => node.full === 'disk' && !node.diskFull), 'bad', () => 'is short of disk space', 'Sends to the largest queues are rejected once this is true of a quorum. Consume the backlog or enlarge the disk.'),
     of(those(node => node.diskFull), 'bad', () => 'has a full disk', 'It rejects sends while it is the leader. Free some space or enlarge the disk.'),
     of(those(node => Math.abs(node.clockOffsetMs) > 1000), 'warn', node => `has a clock that is off by ${span(Math.abs(node.clockOffsetMs) / 1000)}`, 'Deduplication windows, delays and leases follow the leader’s clock. Fix time synchronization on that machine.'),
-    (now.warningDetails ?? []).filter(({ kind }) => kind !== 'node_full').map(({ text }) => notice('warn', 'Warning:', `${text}.`)), // A full node has its notice above.
+    (now.warningDetails ?? []).map(({ text }) => notice('warn', 'Warning:', `${text}.`)),
   ].flat().filter(Boolean);
 }
 
@@ -73,7 +73,7 @@ async function aboutSpools(teams, scanUndelivered, signal) {
   const scans = await scanUndelivered(teams.map(({ name }) => name));
   const troubles = [];
   for (const { name, usage } of teams) if (usage.queues) troubles.push(...await readTroubles(name, signal).catch(() => []));
-  const ofSpools = troubles.filter(({ cause }) => cause !== 'cluster_full'); // The notices about nodes say which one is full.
+  const ofSpools = troubles.filter(({ cause }) => cause !== 'cluster_full'); // The notices about nodes name the largest holders.
   return [...undeliveredNotices(scans, true), ...troubleNotices(ofSpools, true)];
 }
 

@@ -22,8 +22,8 @@ func Spool(s *fsm.SpoolInfo, d *fsm.Diagnosis, showQuotas bool) (all []Explanati
 		all = append(all, Explanation{
 			Cause: "cluster_full", Severity: severityNames[fsm.SeverityError], Label: "cluster full",
 			Title:  "The cluster is full.",
-			Detail: "A node has too little " + resourceNames[d.Lacking] + ", so sends are rejected.",
-			Advice: "The cluster's status tells an administrator the cause.",
+			Detail: "A node has too little " + resourceNames[d.Lacking] + ", so " + rejectedSends(d),
+			Advice: "Consume or purge messages. The cluster's status tells an administrator the largest holders of all spools.",
 		})
 	}
 	if d.LacksKeyMemory {
@@ -38,6 +38,13 @@ func Spool(s *fsm.SpoolInfo, d *fsm.Diagnosis, showQuotas bool) (all []Explanati
 		all = append(all, e)
 	}
 	return all
+}
+
+func rejectedSends(d *fsm.Diagnosis) string {
+	if d.Holder == "" { // A leader of an earlier release rejects all sends.
+		return "sends are rejected."
+	}
+	return "sends are rejected for the " + d.Holder + ", which holds " + d.Holds + ", and for any other that holds about as much."
 }
 
 var resourceNames = map[string]string{fsm.OnMemory: "memory", fsm.OnDisk: "disk space"}

@@ -136,7 +136,7 @@ var ServerBugs = []Bug{{
 	Edits: []Edit{
 		{"cluster/internal/propose/batcher.go", "type Batcher struct {", "OLD Unapplied atomic.Int64"},
 		{"cluster/internal/propose/batcher.go", "took := time.Since(p.begun)", "OLD; for _, i := range p.items { if BUG && (err != nil || !b.open) && (i.cmd.Op == fsm.OpReceive || i.cmd.Op == fsm.OpReceiveMany) { b.Unapplied.Add(1) } }"},
-		{"cluster/internal/admission/admission.go", "case !a.admit(i):", `OLD
+		{"cluster/internal/admission/admission.go", "case !a.admit(i, r):", `OLD
 			case BUG && receives(i.Command()) && func() bool { p, _ := a.cfg.Replica.Receivable(i.Command().Spool, i.Command().Queue); return p.Code == fsm.CodeOK && p.Visible > 0 && int64(p.Visible) <= a.cfg.Batcher.Unapplied.Load() }():
 			i.Resolve(fsm.Result{Code: fsm.CodeEmpty})`},
 	},

@@ -42,5 +42,5 @@ func certificateProblemOf(o client.Cluster) string {
 // warnsOfImpairment reports whether a warning says that the cluster does not work as it should.
 func warnsOfImpairment(o client.Cluster) bool {
 	return warns(o, warning.SplitBrain, warning.OtherDataWaits, warning.LogTimeAhead, warning.ClockWrong,
-		warning.CertificateRejected, apiCertificateRejected, warning.QueueFilesRefused)
+		warning.CertificateRejected, apiCertificateRejected, warning.QueueFilesRefused, warning.NodeFull, warning.NodeCrowded)
 }

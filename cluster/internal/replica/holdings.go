@@ -1,0 +1,39 @@
+package replica
+
+import "github.com/spoolraft/spoolraft/fsm"
+
+// KeyBytes calls [fsm.Machine.KeyBytes].
+func (r *Replica) KeyBytes() int64 {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.m.KeyBytes()
+}
+
+// Holdings calls [fsm.Machine.Holdings], and returns the [fsm.Machine.Overhead] of the same state.
+func (r *Replica) Holdings(visit func(fsm.Holding)) fsm.Overhead {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	r.m.Holdings(visit)
+	return r.m.Overhead()
+}
+
+// Recipients calls [fsm.Machine.Recipients] with the current time.
+func (r *Replica) Recipients(c *fsm.Command) []fsm.Holding {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.m.Recipients(r.NowMs(), c)
+}
+
+// Source calls [fsm.Machine.Source] with the current time.
+func (r *Replica) Source(c *fsm.Command) (fsm.Holding, bool) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.m.Source(r.NowMs(), c)
+}
+
+// AddsKey calls [fsm.Machine.AddsKey] with the current time.
+func (r *Replica) AddsKey(c *fsm.Command) bool {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.m.AddsKey(r.NowMs(), c)
+}

@@ -123,7 +123,7 @@ func TestOnlyTheLargestHolderOfKeysIsRefused(t *testing.T) {
 					commands[i] = command(key(first + i))
 				}
 				if full := n.DoAll(t.Context(), commands)[0].Result.FullNode(); full != nil {
-					if want := (fsm.FullNode{Name: "a", On: fsm.OnMemory, KeysOf: holder}); *full != want {
+					if want := (fsm.FullNode{Name: "a", On: fsm.OnMemory, KeysOf: holder, Holder: holder, Holds: full.Holds}); *full != want {
 						t.Errorf("the refusal is %+v, want %+v", *full, want)
 					}
 					return first

@@ -54,19 +54,20 @@ func taken(t *testing.T, n *Node, cmd fsm.Command) {
 	await.Until(t, "a send is taken at "+name(n), func() bool { return mustDo(t, n, cmd).Code == fsm.CodeOK })
 }
 
-// If one node is out of memory, every node rejects sends and names that node. Retries of stored
+// If one node is out of memory, every node rejects sends to a large queue and names that node. Retries of stored
 // sends are still recognized, and commands that free memory still work.
 func TestAFullNode(t *testing.T) {
 	virtual(t, func(t *testing.T) {
-		u := newUsage(map[string]int64{"a": 1000, "b": 1000, "c": 1000})
+		u := newUsage(map[string]int64{"a": holderMiB, "b": holderMiB, "c": holderMiB})
 		c := newCluster(t, 3, func(name string, cfg *Config) { cfg.Memory = u.memory[name] })
 		leader := c.leader()
 		makeQueue(t, leader, "q")
 		landed := mustDo(t, leader, keyed("q", "landed", "x"))
 		small := c.otherNames(name(leader))[0]
-		u.set(small, 701)
+		sendCopies(t, leader, plainSend("q"), largeBacklog)
+		u.set(small, 7)
 		for _, n := range c.nodes {
-			if full := refusedFor(t, n); full != (fsm.FullNode{Name: small, On: fsm.OnMemory}) {
+			if full := refusedFor(t, n); full.Name != small || full.On != fsm.OnMemory || full.Holder != "queue q" {
 				t.Errorf("%s refuses for %+v, want %s", name(n), full, small)
 			}
 			if r := mustDo(t, n, keyed("q", "new", "")); r.FullNode() == nil {
@@ -92,7 +93,7 @@ func TestAFullNode(t *testing.T) {
 		if r := mustDo(t, leader, ack); r.Code != fsm.CodeOK {
 			t.Errorf("an ack is answered %+v", r)
 		}
-		u.set(small, 649)
+		u.set(small, 6)
 		taken(t, leader, keyed("q", "new", ""))
 		c.settled()
 	})
@@ -102,15 +103,16 @@ func TestAFullNode(t *testing.T) {
 // into its memory when it returns.
 func TestAFullNodeThatIsDown(t *testing.T) {
 	virtual(t, func(t *testing.T) {
-		u := newUsage(map[string]int64{"a": 1000, "b": 1000, "c": 100})
+		u := newUsage(map[string]int64{"a": 1000, "b": 1000, "c": holderMiB})
 		c := newCluster(t, 3, func(name string, cfg *Config) { cfg.Memory = u.memory[name] })
 		makeQueue(t, c.leader(), "q")
-		u.set("c", 80)
+		sendCopies(t, c.leader(), plainSend("q"), largeBacklog)
+		u.set("c", 8)
 		refusedFor(t, c.leader())
 		c.stop("c")
 		taken(t, c.leader(), keyed("q", "fits", ""))
 		for _, name := range []string{"a", "b"} {
-			u.set(name, 71)
+			u.set(name, 7)
 		}
 		if full := refusedFor(t, c.leader()); full.Name != "c" {
 			t.Errorf("refused for %+v", full)
@@ -174,7 +176,7 @@ func TestTheReserveCountsAsUsed(t *testing.T) {
 		c := newCluster(t, 1, func(name string, cfg *Config) { cfg.Memory = u.memory[name] })
 		n := c.nodes["a"]
 		makeQueue(t, n, "q")
-		for range 25 {
+		for range 50 {
 			n.DoAll(within(t), slices.Repeat([]fsm.Command{{Op: fsm.OpSend, Spool: fsm.DefaultSpool, Queue: "q"}}, 1000))
 		}
 		u.set("a", 69)
@@ -185,7 +187,7 @@ func TestTheReserveCountsAsUsed(t *testing.T) {
 	})
 }
 
-// When disk space is low, the node rejects sends, and keeps the remaining space for commands that free
+// When disk space is low, the node rejects even small sends from half of its reserve on, and keeps the remaining space for commands that free
 // space.
 func TestALowDisk(t *testing.T) {
 	virtual(t, func(t *testing.T) {
@@ -199,6 +201,12 @@ func TestALowDisk(t *testing.T) {
 		makeQueue(t, n, "q")
 		taken(t, n, keyed("q", "landed", ""))
 		free.Store(1<<30 - 1)
+		n.disk.Check()
+		n.capacity.Update()
+		if r := mustDo(t, n, plainSend("q")); r.Code != fsm.CodeOK || n.capacity.Full() == nil {
+			t.Errorf("on a low disk, a send to a small queue is answered %+v", r)
+		}
+		free.Store(1 << 29)
 		n.disk.Check()
 		if full := refusedFor(t, n); full != (fsm.FullNode{Name: "a", On: fsm.OnDisk}) {
 			t.Errorf("refused for %+v", full)

@@ -5,8 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
-	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/test/support/await"
 )
 

@@ -202,6 +202,11 @@ func (n *Node) readState(q *fsm.Query, a *fsm.QueryResult) {
 
 // addShortages completes a diagnosis with what the members lack, which is not replicated.
 func (n *Node) addShortages(spool string, d *fsm.Diagnosis) {
+	for _, s := range n.capacity.Shortages() {
+		if s.RejectsAll() {
+			d.Lacking = string(s.Resource)
+		}
+	}
 	send := func(queue string) *fsm.Command { return &fsm.Command{Op: fsm.OpSend, Spool: spool, Queue: queue} }
 	for _, queue := range [...]string{d.MostMemory, d.MostDisk} {
 		if r := n.capacity.Judge(send(queue), propose.Cost{}); r != nil && r.Full.Holder != "" && r.Retry == nil {

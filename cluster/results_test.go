@@ -124,7 +124,7 @@ func TestAFullNodeTakesResultsUntilItsMemoryIsCritical(t *testing.T) {
 			acks = append(acks, fsm.Command{Op: fsm.OpAck, Spool: fsm.DefaultSpool, Token: lease, HasResult: result != "", Payload: result})
 		}
 		u.set("a", 701)
-		refusedFor(t, n)
+		await.Until(t, "the cluster is full", func() bool { return n.capacity.Full() != nil })
 		if r := mustDo(t, n, acks[0]); r.Code != fsm.CodeOK {
 			t.Errorf("a full node answers a result with %+v", r)
 		}

@@ -1,6 +1,7 @@
 package fsm_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/spoolraft/spoolraft/fsm"
@@ -88,11 +89,16 @@ func TestGrows(t *testing.T) {
 
 // The identity of the full node survives the encoding of a forwarded result.
 func TestAFullNodeIsNamedInForwardedResults(t *testing.T) {
-	want := fsm.FullNode{Name: "n2", On: fsm.OnDisk}
+	want := fsm.FullNode{Name: "n2", On: fsm.OnDisk, Holder: "queue holds", Holds: "2 messages"}
 	r := want.Refusal()
 	got, err := decodeResults(fsm.AppendResult(nil, &r), 1)
 	if err != nil || got[0].FullNode() == nil || *got[0].FullNode() != want {
 		t.Errorf("%+v, %v", got, err)
+	}
+	want.Holder = "topic " + strings.Repeat("t", fsm.MaxTopicNameBytes)
+	r = want.Refusal()
+	if got, err = decodeResults(fsm.AppendResult(nil, &r), 1); err != nil || got[0].FullNode().Holds != want.Holds {
+		t.Errorf("with the longest name: %+v, %v", got, err)
 	}
 	if r := (fsm.Result{Code: fsm.CodeSpoolFull, Quota: fsm.QuotaMessages, Max: 7}); r.FullNode() != nil {
 		t.Error("a spool at its cap is taken for a full node")

@@ -97,7 +97,10 @@ func (s *Shortage) judgeHolders(holders []fsm.Holding, adds int64) *Refusal {
 	if wants < s.share.limit {
 		return nil
 	}
-	r := s.refusal(s.transient || wants < s.share.small && s.mayRecover())
+	if wants < s.share.small {
+		return s.refusal(s.mayRecover())
+	}
+	r := s.refusal(s.transient)
 	r.Full.Holder, r.Full.Holds = h.String(), h.Contents()
 	return r
 }

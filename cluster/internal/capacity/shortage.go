@@ -53,6 +53,9 @@ type Shortage struct {
 	hasCause bool
 }
 
+// RejectsAll reports whether even an empty queue gets no message.
+func (s *Shortage) RejectsAll() bool { return s.Resource != KeyMemory && s.margin.left <= 0 }
+
 // maxNamed bounds the holders that a status and the metrics name.
 const maxNamed = 10
 

@@ -31,8 +31,12 @@ func (s *Shortage) Warning(r mesh.Resources) (kind, text string) {
 			"use fewer connections and concurrent requests, or give it more memory. If it is still full then, ack or delete messages",
 			100*r.MemoryClients/r.Memory, s.Node) + s.namedHolders()
 	}
-	return warning.NodeFull, fmt.Sprintf("%s has too little %s left, so sends to the largest queues are rejected: ack or delete messages, or give it more %[2]s",
-		s.Node, s.Resource) + s.namedHolders()
+	rejected := "sends to the largest queues"
+	if s.RejectsAll() {
+		rejected = "all sends"
+	}
+	return warning.NodeFull, fmt.Sprintf("%s has too little %s left, so %s are rejected: ack or delete messages, or give it more %[2]s",
+		s.Node, s.Resource, rejected) + s.namedHolders()
 }
 
 // namedHolders returns the sentences that end a warning.

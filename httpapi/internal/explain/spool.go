@@ -41,7 +41,7 @@ func Spool(s *fsm.SpoolInfo, d *fsm.Diagnosis, showQuotas bool) (all []Explanati
 }
 
 func rejectedSends(d *fsm.Diagnosis) string {
-	if d.Holder == "" { // A leader of an earlier release rejects all sends.
+	if d.Holder == "" {
 		return "sends are rejected."
 	}
 	return "sends are rejected for the " + d.Holder + ", which holds " + d.Holds + ", and for any other that holds about as much."

@@ -1,0 +1,232 @@
+package limits
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/test/support/await"
+	"github.com/spoolraft/spoolraft/test/support/filler"
+	"github.com/spoolraft/spoolraft/test/support/parts"
+)
+
+var besideFor = flag.Duration("beside", 10*time.Second, "how long small queues work beside those that have filled the cluster")
+
+const (
+	smallQueues = 100
+	otherSpool  = "shop"
+	smallPause  = 2 * time.Second        // between the messages of a small queue
+	largePause  = 500 * time.Millisecond // between the rejected batches of a large one
+)
+
+// filling describes queues that nobody consumes.
+type filling struct {
+	name, resource     string
+	memoryMiB, diskMiB int
+	queues             int
+	items, size        int // of a batch
+}
+
+func TestSmallQueuesWorkBesideLargeOnes(t *testing.T) {
+	needMounts(t)
+	binary := serverBinary(t)
+	for _, f := range []filling{
+		{"one fills the memory", "memory", 64, 2048, 1, 1000, 8},
+		{"one fills the disk", "disk", 256, 384, 1, 16, 64 << 10},
+		{"ten fill the memory", "memory", 64, 2048, 10, 1000, 8},
+		{"ten fill the disk", "disk", 256, 384, 10, 16, 64 << 10},
+	} {
+		t.Run(f.name, func(t *testing.T) {
+			t.Parallel()
+			(&neighbors{cluster: start(t, binary, f.memoryMiB, f.diskMiB), filling: f}).test()
+		})
+	}
+}
+
+// neighbors is a cluster with large and small queues.
+type neighbors struct {
+	*cluster
+	filling
+	stored, rejected atomic.Int64 // the messages and the batches of the large queues
+	passed, retried  atomic.Int64 // the messages and the requests of the small ones
+}
+
+func largeName(i int) string { return fmt.Sprint("forgotten", i) }
+
+func (n *neighbors) test() {
+	ctx, stop := context.WithCancel(n.t.Context())
+	var working sync.WaitGroup
+	defer working.Wait()
+	defer stop()
+	_, err := n.api.CreateSpool(ctx, otherSpool, client.SpoolSettings{})
+	n.must(err)
+	spools := []*client.Client{n.connect("default"), n.connect(otherSpool)}
+	for i := range smallQueues {
+		_, err := spools[i%2].CreateQueue(ctx, queueName(i), client.Settings{})
+		n.must(err)
+		working.Go(func() { n.sendAndConsume(ctx, spools[i%2], queueName(i), smallPause*time.Duration(i)/smallQueues) })
+	}
+	for i := range n.queues {
+		_, err := n.api.CreateQueue(ctx, largeName(i), client.Settings{})
+		n.must(err)
+	}
+	for i := range n.queues {
+		working.Go(func() { n.grow(ctx, largeName(i)) })
+	}
+	n.awaitFull()
+	n.t.Logf("%d messages filled the %s; free MiB: %v", n.stored.Load(), n.resource, n.freeMiB())
+
+	before := n.passed.Load()
+	time.Sleep(*besideFor / 2)
+	n.checkPeaks()
+	lost := n.killLeader()
+	time.Sleep(*besideFor / 4)
+	lost.Start(n.t)
+	time.Sleep(*besideFor / 4)
+	n.awaitReady()
+	n.awaitFull()
+	stop()
+	working.Wait()
+	n.t.Logf("the small queues passed %d messages with %d retries, while the large ones grew to %d; free MiB: %v",
+		n.passed.Load()-before, n.retried.Load(), n.stored.Load(), n.freeMiB())
+	if n.passed.Load() == before {
+		n.t.Error("the small queues passed no message")
+	}
+	n.drainUntilAccepted()
+	n.checkPeaks()
+}
+
+func (n *neighbors) connect(spool string) *client.Client {
+	api, err := client.New(client.Config{
+		Nodes: parts.URLs(n.nodes), Key: "dev", Spool: spool, Repeatable: true, RetryFor: 2 * time.Minute,
+		OnRetry: func(*client.Error) { n.retried.Add(1) },
+	})
+	n.must(err)
+	return api
+}
+
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}
+
+// sendAndConsume passes messages through a small queue. The client retries a 503, but not a 507.
+func (n *neighbors) sendAndConsume(ctx context.Context, api *client.Client, queue string, first time.Duration) {
+	for wait := first; pause(ctx, wait); wait = smallPause {
+		if _, err := api.Send(n.t.Context(), queue, client.Message{Payload: []byte("a payment")}); err != nil {
+			n.t.Errorf("a send to the small queue %s: %v", queue, err)
+			return
+		}
+		// A receive or an ack that the failover interrupts leaves its message for a later round.
+		deliveries, _ := api.ReceiveBatch(ctx, queue, 10, 0)
+		for _, d := range deliveries {
+			if api.Ack(ctx, d.Lease) == nil {
+				n.passed.Add(1)
+			}
+		}
+	}
+}
+
+// grow keeps sending to a large queue, and checks what each 507 names.
+func (n *neighbors) grow(ctx context.Context, queue string) {
+	messages := slices.Repeat([]client.Message{{Payload: []byte(filler.Text(n.size))}}, n.items)
+	for ctx.Err() == nil {
+		results, _ := n.api.SendBatch(ctx, queue, messages)
+		stored := 0
+		for _, r := range results {
+			if r.Err == nil {
+				stored++
+			}
+		}
+		n.stored.Add(int64(stored))
+		if stored == len(messages) {
+			continue
+		}
+		if len(results) > 0 && strings.Contains(fmt.Sprint(results[len(results)-1].Err), "The queue "+queue+" holds ") {
+			n.rejected.Add(1)
+		}
+		pause(ctx, largePause*time.Duration(n.queues))
+	}
+}
+
+// awaitFull waits until a 507, the status and the metrics name a large queue.
+func (n *neighbors) awaitFull() {
+	before := n.rejected.Load()
+	for grew := true; grew; { // A busy machine may need longer to fill the cluster than one wait allows.
+		was := n.stored.Load()
+		await.Until(n.t, "a large queue grows or is rejected", func() bool { return n.stored.Load() > was || n.rejected.Load() > before })
+		grew = n.rejected.Load() == before
+	}
+	await.UntilState(n.t, "the status and the metrics name a large queue", func() (bool, string) {
+		status, err := n.api.Cluster(n.t.Context())
+		names := func(w client.Warning) bool {
+			return strings.Contains(w.Text, n.resource) && strings.Contains(w.Text, "The queue forgotten") && strings.Contains(w.Text, " in spool default holds ")
+		}
+		reports := func(node *parts.Node) bool {
+			return strings.Contains(metricsOf(node), `spoolraft_full_holder_bytes{channel="",queue="forgotten`)
+		}
+		return slices.ContainsFunc(status.WarningDetails, names) && slices.ContainsFunc(n.nodes, reports), fmt.Sprint(status.WarningDetails, err)
+	})
+}
+
+func metricsOf(n *parts.Node) string {
+	response, err := http.Get(n.URL + "/metrics")
+	if err != nil {
+		return ""
+	}
+	defer response.Body.Close()
+	text, _ := io.ReadAll(response.Body)
+	return string(text)
+}
+
+func (n *neighbors) killLeader() (leader *parts.Node) {
+	await.Until(n.t, "a node leads", func() bool {
+		status, _ := n.api.Cluster(n.t.Context())
+		i := slices.IndexFunc(n.nodes, func(node *parts.Node) bool { return node.Name == status.Leader })
+		if i >= 0 {
+			leader = n.nodes[i]
+		}
+		return i >= 0
+	})
+	leader.Kill()
+	return leader
+}
+
+// drainUntilAccepted consumes the first large queue until it gets messages again.
+func (n *neighbors) drainUntilAccepted() {
+	await.UntilState(n.t, "a drained queue accepts sends", func() (bool, string) {
+		for range 10 {
+			deliveries, _ := n.api.ReceiveBatch(n.t.Context(), largeName(0), n.items, 0)
+			var acks []client.Settle
+			for _, d := range deliveries {
+				acks = append(acks, client.Settle{Lease: d.Lease, Op: client.OpAck})
+			}
+			_, _ = n.api.SettleBatch(n.t.Context(), acks) // A message that is not acked only prolongs the wait.
+		}
+		_, err := n.api.Send(n.t.Context(), largeName(0), client.Message{Payload: []byte("again")})
+		return err == nil, fmt.Sprint(err)
+	})
+}
+
+func (n *neighbors) checkPeaks() {
+	for _, node := range n.nodes {
+		peak, err := peakMiB(node)
+		n.must(err)
+		if peak > n.memoryMiB {
+			n.t.Errorf("%s peaked at %d MiB, above its budget of %d MiB", node.Name, peak, n.memoryMiB)
+		}
+	}
+}

@@ -71,7 +71,7 @@ x-errors:
     - { status: 503, description: "The node is overloaded or shutting down, or has another cause that the message names. Retry at any node." }
     - { status: 503, kind: no_leader, description: "The node has found no leader that serves. Retry at any node." }
     - { status: 503, kind: upgrade_pending, description: "The feature is unavailable until the [upgrade](https://github.com/spoolraft/spoolraft/blob/main/docs/operations/upgrades.md) is finished." }
-    - { status: 507, kind: node_full, details: [node, limit, keysOf], description: "A node is [out of `memory` or `disk`](https://github.com/spoolraft/spoolraft/blob/main/docs/operations/capacity.md#when-a-node-is-full). With `keysOf`, only that queue or topic has too many deduplication keys." }
+    - { status: 507, kind: node_full, details: [node, limit, holder, holds, keysOf], description: "A node is [out of `memory` or `disk`](https://github.com/spoolraft/spoolraft/blob/main/docs/operations/capacity.md#when-a-node-is-full). `holder` is the queue that holds too much, and `holds` says what. With `keysOf`, only that queue or topic has too many deduplication keys." }
   Messages:
     - { status: 400, kind: dedup_disabled, description: "The send has a deduplication key or an `Idempotency-Key`, but `dedupWindowSeconds` is 0." }
     - { status: 400, kind: invalid_token, description: "The lease or handle is missing or malformed, or belongs to another spool or cluster." }
@@ -5350,7 +5350,7 @@ components:
       content:
         application/json:
           schema: { $ref: "#/components/schemas/ApiError" }
-          example: {"kind": "node_full", "message": "The node n2 has too little memory left, so nothing was stored. Consume messages or give that node more memory, and then retry. If the cluster's status says that connections and requests take the memory, use fewer of those instead.", "details": {"node": "n2", "limit": "memory"}}
+          example: {"kind": "node_full", "message": "The node n2 has too little memory left, so nothing was stored. Consume messages or give that node more memory, and then retry. The cluster's status names the largest holders. If it says that connections and requests take the memory, use fewer of those instead.", "details": {"node": "n2", "limit": "memory"}}
     SpoolFull:
       description: A spool quota was reached (`spool_full`), or a node is out of memory or disk space (`node_full`).
       headers:

@@ -3,7 +3,7 @@
 // Invariants:
 //
 //   - A rejection or an empty receive writes no log entry.
-//   - The retry of a stored send is never rejected for lack of capacity.
+//   - The retry of a stored send never gets a full node's refusal. In a batch, it may be told to retry.
 //   - This node confirms its leadership before it reports that a receive found nothing or that the cluster
 //     is full, because a deposed leader's state may be stale. There are two exceptions. A send without a
 //     deduplication key is rejected at once, because it cannot be a duplicate of a stored send. A command

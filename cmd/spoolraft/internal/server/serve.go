@@ -46,8 +46,8 @@ accepting requests, ends long polls, finishes running channel deliveries and clo
 log. A second signal exits immediately, which also loses no acknowledged data. Key and
 certificate files are reloaded within seconds of a change, or on SIGHUP.
 
-A node stays within --memory. While a node is full, the cluster rejects sends to its largest queues, but continues
-to serve receives and acknowledgements.
+A node stays within --memory. While a node is full, the cluster rejects sends to its
+largest queues, but continues to serve other queues, receives and acknowledgements.
 
 If OTEL_EXPORTER_OTLP_ENDPOINT is set to a URL, traces are exported over OTLP/HTTP.
 OTEL_TRACES_SAMPLER configures sampling.`,

@@ -64,7 +64,7 @@ func forEachResource(t *testing.T, test func(t *testing.T, h holders, on string)
 			sendCopies(t, n, send, largeBacklog)
 			test(t, holders{n, func(percent int64) {
 				if on == fsm.OnMemory {
-					u.used["a"].Store(holderMiB<<20*(7000+15*percent)/10_000 - n.replica.Shared().Reserve())
+					n.replica.WithReserve(func(reserve int64) { u.used["a"].Store(holderMiB<<20*(7000+15*percent)/10_000 - reserve) })
 					u.memory["a"].Look()
 				} else {
 					kept := int64(n.disk.ReservedBytes())

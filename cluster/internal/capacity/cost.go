@@ -45,6 +45,7 @@ type limits struct {
 	memory room // for the commands under way
 	keys   room // for all deduplication keys
 
+	diskCeiling  int64          // like disk, for [Disk.untilCeiling]
 	memoryMargin margin         // of the member with the least memory left
 	full         []fsm.FullNode // at most one for the memory, and then at most one for the disk
 }
@@ -71,7 +72,8 @@ func (c *Monitor) Lacking(cmd *fsm.Command, underWay propose.Cost) *Refusal {
 }
 
 func (c *Monitor) measureLimits() *limits {
-	l := &limits{disk: c.diskLimit(), memory: unlimited, keys: unlimited, full: c.fullNodes()}
+	l := &limits{disk: c.diskLimit(c.cfg.Disk.room), memory: unlimited, keys: unlimited, full: c.fullNodes()}
+	l.diskCeiling = c.diskLimit(c.cfg.Disk.untilCeiling).bytes
 	leastLeft := unlimited.bytes
 	count := func(id member.ID, used, limit int64) {
 		if limit > 0 {
@@ -96,14 +98,14 @@ func (c *Monitor) measureLimits() *limits {
 }
 
 // diskLimit returns the limit of the fullest disk in the quorum that has the most room.
-func (c *Monitor) diskLimit() room {
+func (c *Monitor) diskLimit(roomOf func(free, size uint64) int64) room {
 	d, voters := c.cfg.Disk, c.cfg.Raft.PeerVoters()
 	measured := d.measured.Load()
 	limit := func(id member.ID, free, size uint64) room {
-		if size == 0 { // The disk could not be measured.
+		if free == 0 && size == 0 { // The disk could not be measured.
 			return unlimited
 		}
-		return room{id, measured + d.room(free, size)}
+		return room{id, measured + roomOf(free, size)}
 	}
 	rooms := []room{limit(c.cfg.Raft.Self(), d.freeBytes.Load(), d.sizeBytes.Load())}
 	for _, id := range voters {

@@ -102,12 +102,15 @@ func (d *Disk) NextSnapshotBytes() int64 { return d.snapshot.Load() }
 const (
 	keptBytes = 1 << 30
 	keptPart  = 4
+	// On a small disk, the reserve exceeds MinFreeBytes by at least 1/marginPart of the disk, for the small queues.
+	marginPart = 16
 )
 
 // kept returns the size of the disk reserve for a disk of the given size. The reserve covers log entries,
 // one step of the compaction of payload files, and a snapshot.
 func (d *Disk) kept(size uint64) uint64 {
-	return max(min(keptBytes, size/keptPart), d.cfg.MinFreeBytes+uint64(d.snapshotSpace()+2*d.step.Load()))
+	forWrites := uint64(d.snapshotSpace() + 2*d.step.Load())
+	return max(min(keptBytes, max(size/keptPart, d.cfg.MinFreeBytes+size/marginPart)), d.cfg.MinFreeBytes+forWrites)
 }
 
 // snapshotSpace returns the space that is set aside for the next snapshot.
@@ -122,10 +125,15 @@ func (d *Disk) room(free, size uint64) int64 {
 	return int64(free) - (int64(d.kept(size))+d.snapshotSpace())/2
 }
 
-// marginSize returns the [Disk.room] of this node's disk at the moment when it becomes low.
+// untilCeiling is like [Disk.room], but also stops where a small disk is full.
+func (d *Disk) untilCeiling(free, size uint64) int64 {
+	return min(d.room(free, size), int64(free)-int64(d.cfg.MinFreeBytes))
+}
+
+// marginSize returns [Disk.untilCeiling] for this node's disk at the moment when it becomes low.
 func (d *Disk) marginSize() int64 {
 	size := d.sizeBytes.Load()
-	return d.room(d.kept(size), size)
+	return d.untilCeiling(d.kept(size), size)
 }
 
 // spend records the cost of applied commands. It asks for a check once they may have used a quarter of the

@@ -90,7 +90,7 @@ func (c *Monitor) Shortages() []Shortage {
 	for _, full := range l.full {
 		m := l.memoryMargin
 		if full.On == fsm.OnDisk {
-			m = newMargin(c.cfg.Disk.marginSize(), l.disk.bytes-spent)
+			m = newMargin(c.cfg.Disk.marginSize(), l.diskCeiling-spent)
 		}
 		all = append(all, Shortage{Resource: Resource(full.On), Node: full.Name, margin: m})
 	}

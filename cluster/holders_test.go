@@ -140,6 +140,18 @@ func TestEveryWayIntoALargeQueueIsRefused(t *testing.T) {
 	})
 }
 
+func TestKeptResultsMakeAQueueLarge(t *testing.T) {
+	forEachResource(t, func(t *testing.T, h holders, _ string) {
+		makeQueue(t, h.Node, "q")
+		finishJobs(t, h.Node, 0, 600)
+		h.fill(95)
+		r := mustDo(t, h.Node, plainSend("q"))
+		if full := r.FullNode(); full == nil || !strings.HasPrefix(full.Holds, "600 kept results") {
+			t.Errorf("a send got the code %d, %v", r.Code, full)
+		}
+	})
+}
+
 func TestABatchCannotMakeASmallQueueLarge(t *testing.T) {
 	forEachResource(t, func(t *testing.T, h holders, _ string) {
 		h.fill(60)

@@ -46,6 +46,7 @@ func TestOnlyTheKindOfAWarningDecides(t *testing.T) {
 	}{
 		{`"warningDetails":[{"kind":"upgrade_held","text":"split brain: words"}]`, "is well", exit.Done},
 		{`"warningDetails":[{"kind":"backup_late","text":"words"}]`, "is well", exit.Done},
+		{`"warningDetails":[{"kind":"node_full","text":"words"}]`, "not all is well", exit.Done},
 		{`"warningDetails":[{"kind":"split_brain","text":"words"}]`, "not all is well", exit.Failed},
 		{`"warningDetails":[{"kind":"unknown","text":"words"}]`, "read its warnings", exit.Done},
 		{`"warnings":["the upgrade is held: words"]`, "read its warnings", exit.Done}, // from a node of 0.11.0

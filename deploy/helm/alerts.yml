@@ -170,13 +170,24 @@ groups:
           runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/capacity.md#when-a-node-is-full
           summary: "{{ $labels.instance }} has too little {{ $labels.resource }} to store more messages"
           description: >-
-            Sends get 507 when any node is short of memory, or when a quorum is short of disk space.
+            Large queues get 507 when any node is short of memory, or when a quorum is short of disk space.
             {{ with printf "spoolraft_memory_clients_bytes / spoolraft_memory_limit_bytes >= 0.1 and ignoring (resource) spoolraft_node_full{job=%q, instance=%q, resource='memory'} == 1" $labels.job $labels.instance | query -}}
             Connections and requests take about {{ . | first | value | humanizePercentage }} of this node's memory. Use fewer of them, or give the node more memory. If it is still full then, consume the backlog.
             {{- else -}}
             Consume the backlog or give the node more capacity.
             {{- end }}
             If spoolraft_disk_old_data_bytes is above 0, `spoolraft cluster prune` on the node frees that much.
+
+      - alert: SpoolraftQueueFillsCluster
+        expr: max by (job, resource, spool, queue, topic, channel) (spoolraft_full_holder_bytes)
+        labels: {severity: critical}
+        annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/capacity.md#when-a-node-is-full
+          summary: >-
+            {{ if $labels.channel }}Channel {{ $labels.channel }}{{ else if $labels.topic }}Topic {{ $labels.topic }}{{ else }}Queue {{ $labels.queue }}{{ end }}
+            {{- if not $labels.channel }} in spool {{ $labels.spool }}{{ end }} of {{ $labels.job }} holds {{ $value | humanize1024 }}B of a full cluster's
+            {{ if eq $labels.resource `keys` }}memory for keys{{ else if eq $labels.resource `disk` }}disk{{ else }}memory{{ end }}
+          description: "Its sends get 507, while small queues keep working. `spoolraft cluster status` says what it holds. Consume or purge its messages, shorten the time for which it keeps results or keys, or give the nodes more capacity."
 
       - alert: SpoolraftKeysWillNotFit
         # The largest holder's new keys are rejected from 94% of the limit on.
@@ -413,7 +424,7 @@ groups:
         annotations:
           runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/guides/topics.md#when-a-subscriber-falls-behind
           summary: "The subscribed queue {{ $labels.queue }} in spool {{ $labels.spool }} of {{ $labels.job }} uses {{ $value | humanizePercentage }} of the {{ $labels.resource }} of a nearly full node"
-          description: "A full cluster rejects all publishes and sends. Consume this queue's backlog, give it a short retention, unsubscribe it or give the nodes more capacity."
+          description: "Once the cluster is full, it rejects the publishes that reach this queue. Consume this queue's backlog, give it a short retention, unsubscribe it or give the nodes more capacity."
 
       - alert: SpoolraftSubscriptionSkipped
         # The counter falls while a restarted node replays its log, which increase() would mistake for a reset.

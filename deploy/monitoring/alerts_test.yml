@@ -209,7 +209,7 @@ tests:
             exp_annotations:
               runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/capacity.md#when-a-node-is-full
               summary: a has too little memory to store more messages
-              description: Sends get 507 when any node is short of memory, or when a quorum is short of disk space. Connections and requests take about 30% of this node's memory. Use fewer of them, or give the node more memory. If it is still full then, consume the backlog. If spoolraft_disk_old_data_bytes is above 0, `spoolraft cluster prune` on the node frees that much.
+              description: Large queues get 507 when any node is short of memory, or when a quorum is short of disk space. Connections and requests take about 30% of this node's memory. Use fewer of them, or give the node more memory. If it is still full then, consume the backlog. If spoolraft_disk_old_data_bytes is above 0, `spoolraft cluster prune` on the node frees that much.
       - eval_time: 3m
         alertname: SpoolraftNodeFull
         exp_alerts:
@@ -217,7 +217,28 @@ tests:
             exp_annotations:
               runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/capacity.md#when-a-node-is-full
               summary: a has too little memory to store more messages
-              description: Sends get 507 when any node is short of memory, or when a quorum is short of disk space. Consume the backlog or give the node more capacity. If spoolraft_disk_old_data_bytes is above 0, `spoolraft cluster prune` on the node frees that much.
+              description: Large queues get 507 when any node is short of memory, or when a quorum is short of disk space. Consume the backlog or give the node more capacity. If spoolraft_disk_old_data_bytes is above 0, `spoolraft cluster prune` on the node frees that much.
+
+  - name: a full cluster's alert names each large holder once
+    interval: 1m
+    input_series:
+      - {series: 'spoolraft_full_holder_bytes{job="spoolraft", instance="a", resource="memory", spool="shop", queue="forgotten"}', values: 2097152x5}
+      - {series: 'spoolraft_full_holder_bytes{job="spoolraft", instance="b", resource="memory", spool="shop", queue="forgotten"}', values: 2097152x5}
+      - {series: 'spoolraft_full_holder_bytes{job="spoolraft", instance="a", resource="keys", channel="stripe"}', values: 1024x5}
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: SpoolraftQueueFillsCluster
+        exp_alerts:
+          - exp_labels: {severity: critical, job: spoolraft, resource: memory, spool: shop, queue: forgotten}
+            exp_annotations:
+              runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/capacity.md#when-a-node-is-full
+              summary: Queue forgotten in spool shop of spoolraft holds 2MiB of a full cluster's memory
+              description: Its sends get 507, while small queues keep working. `spoolraft cluster status` says what it holds. Consume or purge its messages, shorten the time for which it keeps results or keys, or give the nodes more capacity.
+          - exp_labels: {severity: critical, job: spoolraft, resource: keys, channel: stripe}
+            exp_annotations:
+              runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/capacity.md#when-a-node-is-full
+              summary: Channel stripe of spoolraft holds 1kiB of a full cluster's memory for keys
+              description: Its sends get 507, while small queues keep working. `spoolraft cluster status` says what it holds. Consume or purge its messages, shorten the time for which it keeps results or keys, or give the nodes more capacity.
 
   - name: keys alert if their rate lasts or if they already fill their memory, but not after a burst or without a limit
     interval: 1m

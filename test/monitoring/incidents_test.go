@@ -8,6 +8,7 @@ import (
 	"crypto/x509"
 	"encoding/json"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"math/big"
 	"net"
@@ -83,6 +84,7 @@ func TestEveryAlertFires(t *testing.T) {
 		{"spoolraft-clocks", parts.StartClusterOf(t, binary, 3), moveClocks, []string{"SpoolraftClocksDisagree"}},
 		{"spoolraft-time", parts.StartClusterOf(t, binary, 1), setClockBack, []string{"SpoolraftLogTimeAhead"}},
 		{"spoolraft-disk", parts.StartClusterOf(t, binary, 1), fillDisk, []string{"SpoolraftNodeFull", "SpoolraftDiskNearlyFull"}},
+		{"spoolraft-forgotten", parts.StartClusterOf(t, binary, 1), forgetAQueue, []string{"SpoolraftQueueFillsCluster"}},
 		{"spoolraft-directory", parts.StartClusterOf(t, binary, 1), damageDirectory,
 			[]string{"SpoolraftFilesRepaired", "SpoolraftSnapshotsFailing", "SpoolraftNodeCannotRestart"}},
 		{"spoolraft-keys", parts.StartClusterOf(t, binary, 1, "--memory", "64MiB"), keepKeysForAWeek, []string{"SpoolraftKeysWillNotFit"}},
@@ -329,6 +331,22 @@ func fillDisk(t *testing.T, nodes []*parts.Node, _ server) {
 	mountSmallDisk(t, nodes[0])
 	must(t, os.WriteFile(filepath.Join(nodes[0].Data, "else"), make([]byte, 70<<20), 0o600))
 	nodes[0].Start(t)
+}
+
+// forgetAQueue sends to a queue without consumers until it has filled the disk.
+func forgetAQueue(t *testing.T, nodes []*parts.Node, s server) {
+	nodes[0].Kill()
+	mountSmallDisk(t, nodes[0])
+	nodes[0].Start(t)
+	c := clientOf(t, nodes...)
+	_, err := c.CreateQueue(t.Context(), "forgotten", client.Settings{})
+	for err == nil {
+		_, err = c.Send(t.Context(), "forgotten", client.Message{Payload: []byte(filler.Text(256 << 10))})
+	}
+	if !errors.Is(err, client.NodeFull) {
+		t.Fatal(err)
+	}
+	s.awaitData(t, "an alert names the queue", `ALERTS{alertname="SpoolraftQueueFillsCluster", queue="forgotten", resource="disk"}`)
 }
 
 // mountSmallDisk replaces the data directory of a stopped node with an empty disk of 128 MiB.

@@ -28,7 +28,7 @@ func (m *Machine) resume(c *Command) Result {
 		// had not expired when the outage began, because every window is longer than MaxOverlapMs.
 		fromMs -= MaxOverlapMs
 	}
-	m.receipts.claims.restamp(fromMs, m.nowMs)
+	m.receipts.restamp(fromMs, m.nowMs)
 	for _, q := range m.queues.Values() {
 		if q.claims.reaches(fromMs) || q.invocations.claims.reaches(fromMs) {
 			sp, _ := m.spools.Get(q.spool)

@@ -152,6 +152,9 @@ func fill(t *testing.T, b *fsm.Builder, image *fsm.Image) {
 	for r := range image.Receipts() {
 		check(b.AddReceipt(r))
 	}
+	for r := range image.ReceiptRuns {
+		check(b.AddReceiptRun(r))
+	}
 	for r := range image.Calls() {
 		check(b.AddCall(r))
 	}

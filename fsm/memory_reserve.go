@@ -82,8 +82,10 @@ func (m *Machine) RationExceptReceipts(nowMs int64, c *Command) uint32 {
 
 func (m *Machine) ration(nowMs int64, c *Command, receiptFits bool) uint32 {
 	nowMs = max(nowMs, m.nowMs)
-	if c.options()&optRepeatable != 0 && !c.removes() && !receiptFits && !m.receipts.has(c.receiptKey(), nowMs) {
-		return 0
+	if c.options()&optRepeatable != 0 && !c.removes() && !receiptFits {
+		if _, repeats := m.findReceipt(c, nowMs); !repeats {
+			return 0
+		}
 	}
 	// An ack-and-send can publish to a topic and so reach several queues, of which q is only one. The others
 	// need no check here: [Machine.Grows] reports true for such a command, so a node that is short of memory

@@ -17,7 +17,7 @@ import (
 //   - the connectors
 //   - the API keys
 //   - the key stores
-//   - the receipts, which let a client repeat a receive or a request that ended a lease
+//   - the receipts, which let a client repeat a receive or a request that ended a lease, and then their runs
 //   - the calls
 type Builder struct {
 	m          *Machine

@@ -28,7 +28,7 @@ func (m *Machine) Image() *Image {
 	c.keyStores = m.keyStores.Copy()
 	c.declared = m.declared.Copy()
 	c.schedules = m.schedules.copy()
-	c.receipts = m.receipts.image()
+	c.receipts = m.receipts.image(m.epoch)
 	c.calls = m.calls.image()
 	c.shared = new(m.shared.fork(imageEpoch))
 	*m.shared = m.shared.fork(m.epoch)
@@ -241,7 +241,7 @@ func (s SavedQueue) Claims() iter.Seq[ClaimRecord] {
 	}
 }
 
-// Receipts yields the receipts, oldest first. A receipt records a recent request that is safe to repeat,
+// Receipts yields the receipts that are in no [ReceiptRun], oldest first. A receipt records a recent request that is safe to repeat,
 // such as an ack or a receive with an idempotency key, so that the machine can recognize a retry of that
 // request.
 func (i *Image) Receipts() iter.Seq[ReceiptRecord] {

@@ -241,6 +241,9 @@ const (
 
 	// Results adds [Settings.ResultRetentionSeconds], [Command.HasResult], [OpReport] and [QueryFinished].
 	Results Version = 35
+
+	// ReceiptRuns keeps the receipts of settlements as a [ReceiptRun], and up to ten seconds longer.
+	ReceiptRuns Version = 35
 )
 
 // laterOps maps each command after [BaseVersion] to the version that introduced it.

@@ -127,6 +127,18 @@ func (d *decoder) receipt() fsm.ReceiptRecord {
 	return fsm.ReceiptRecord{Key: d.fingerprint(), AtMs: d.Int63(), Sent: d.messageID()}
 }
 
+func appendReceiptRun(dst []byte, r fsm.ReceiptRunRecord) []byte {
+	dst = append(dst, recordReceiptRun, byte(r.Op))
+	return appendUvarints(dst, uint64(r.PeriodEndMs), r.Queue, uint64(r.Moves), r.First, r.Count, r.Content, r.Sent.Queue, r.Sent.Message)
+}
+
+func (d *decoder) receiptRun() fsm.ReceiptRunRecord {
+	return fsm.ReceiptRunRecord{
+		Op: fsm.Op(d.Byte()), PeriodEndMs: d.Int63(), Queue: d.Uvarint(), Moves: d.Uint32(),
+		First: d.Uvarint(), Count: d.Uvarint(), Content: d.Uvarint(), Sent: d.messageID(),
+	}
+}
+
 func (d *decoder) fingerprint() (f fsm.Fingerprint) {
 	copy(f[:], d.Fixed(len(f)))
 	return f

@@ -423,6 +423,8 @@ func recode(records []byte) (again []byte, ok bool) {
 			again = appendMark(again, d.mark())
 		case recordReceipt:
 			again = appendReceipt(again, d.receipt())
+		case recordReceiptRun:
+			again = appendReceiptRun(again, d.receiptRun())
 		default:
 			return nil, false
 		}

@@ -36,6 +36,7 @@ const (
 	recordDeclarations = 15 // what the nodes have declared from their queue files; from format version 10 on
 	recordFinished     = 16 // a finished message that its queue keeps; from format version 10 on
 	recordOutput       = 17 // a result or a progress report; from format version 10 on
+	recordReceiptRun   = 18 // the receipts of like settlements of consecutive messages; from format version 10 on
 )
 
 // These constants map snapshot format versions to log versions. For example, settingsV4 says that format

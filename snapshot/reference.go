@@ -282,6 +282,8 @@ func (d *decoder) skip(kind byte) {
 		d.mark()
 	case recordReceipt:
 		d.receipt()
+	case recordReceiptRun:
+		d.receiptRun()
 	case recordFinished:
 		d.finished()
 	case recordCall:

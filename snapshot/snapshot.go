@@ -77,6 +77,11 @@ func write(w io.Writer, img *fsm.Image, files *numbered, salvage Salvage) error 
 		out.buf = appendReceipt(out.buf, r)
 		n.receipts++
 	}
+	for r := range img.ReceiptRuns {
+		out.room(0)
+		out.buf = appendReceiptRun(out.buf, r)
+		n.receipts++
+	}
 	for r := range img.Calls() {
 		out.room(len(r.Runs) * maxCallRunBytes)
 		out.buf = appendCall(out.buf, r)
@@ -332,6 +337,9 @@ func follows(kind, last byte) bool {
 	if last == recordCall {
 		return kind == recordCall
 	}
+	if last == recordReceiptRun {
+		return kind == recordReceiptRun || kind == recordCall
+	}
 	switch kind {
 	case recordFinished:
 		return last == recordQueue || last == recordMessage || last == recordFinished
@@ -367,7 +375,7 @@ func follows(kind, last byte) bool {
 		return last >= recordSpool && last != recordReceipt && last != recordDeclarations
 	case recordDeclarations:
 		return last >= recordSpool && last != recordReceipt
-	case recordReceipt, recordCall:
+	case recordReceipt, recordReceiptRun, recordCall:
 		return last >= recordSpool
 	default:
 		return false
@@ -424,6 +432,9 @@ func (r *restore) record(kind byte, d *decoder) error {
 	case recordReceipt:
 		r.n.receipts++
 		return add(r.to, (*fsm.Builder).AddReceipt, d, (*decoder).receipt)
+	case recordReceiptRun:
+		r.n.receipts++
+		return add(r.to, (*fsm.Builder).AddReceiptRun, d, (*decoder).receiptRun)
 	case recordCall:
 		r.n.calls++
 		return add(r.to, (*fsm.Builder).AddCall, d, (*decoder).call)

@@ -164,7 +164,8 @@ func (m *Model) resume(c *fsm.Command) fsm.Result {
 			*atMs = m.nowMs
 		}
 	}
-	for i := range m.receipts {
+	for i, r := range m.receipts {
+		m.receipts[i].atMs = r.lastMs()
 		restart(&m.receipts[i].atMs)
 	}
 	for _, s := range m.spools {

@@ -22,6 +22,23 @@ type receipt struct {
 	of   fsm.Command // the command that took effect, with only the fields that a repeat must match; see [request]
 	atMs int64
 	sent fsm.MessageID
+	// rounded is set from log version 35 on. The window then begins at the next multiple of ten seconds.
+	rounded bool
+}
+
+// lastMs returns the last time that counts as the same as the receipt's own.
+func (r receipt) lastMs() int64 {
+	if r.rounded {
+		return r.atMs/10_000*10_000 + 9_999
+	}
+	return r.atMs
+}
+
+func (r receipt) expiresAtMs() int64 {
+	if r.rounded {
+		return r.lastMs() + 1 + repeatWindowMs
+	}
+	return r.atMs + repeatWindowMs
 }
 
 // liveLeases lists the messages that are still held under the leases that one receive granted, in the
@@ -41,7 +58,7 @@ func (q *queue) liveLeases(g grant) (live []*message) {
 // than repeatWindowMs. It also drops the idempotency keys of receives that are that old and have no live
 // lease.
 func (m *Model) forgetRepeats() {
-	m.receipts = slices.DeleteFunc(m.receipts, func(r receipt) bool { return r.atMs+repeatWindowMs <= m.nowMs })
+	m.receipts = slices.DeleteFunc(m.receipts, func(r receipt) bool { return r.expiresAtMs() <= m.nowMs })
 	for _, s := range m.spools {
 		for _, q := range s.queues {
 			q.grants = slices.DeleteFunc(q.grants, func(g grant) bool {
@@ -75,7 +92,7 @@ func (m *Model) repeatable(c *fsm.Command, settle func(*fsm.Command) fsm.Result)
 	}
 	result := settle(c)
 	if result.Code == fsm.CodeOK {
-		m.receipts = append(m.receipts, receipt{of: request(c), atMs: m.nowMs, sent: result.ID})
+		m.receipts = append(m.receipts, receipt{of: request(c), atMs: m.nowMs, sent: result.ID, rounded: m.rules >= 35})
 	}
 	return result
 }
@@ -86,7 +103,7 @@ func (m *Model) repeatable(c *fsm.Command, settle func(*fsm.Command) fsm.Result)
 //   - the deduplication keys of sends that set [fsm.Command.Attempt].
 func (m *Model) RepeatTimes() (times []int64) {
 	for _, r := range m.receipts {
-		times = append(times, r.atMs+repeatWindowMs)
+		times = append(times, r.expiresAtMs())
 	}
 	for _, s := range m.spools {
 		for _, q := range s.keyHolders() {

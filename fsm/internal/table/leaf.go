@@ -16,9 +16,9 @@ const (
 )
 
 // Row is a row of a [Table]. If rows have two or three columns, all columns form the sort key. If they
-// have more, only the first column does.
+// have seven, the first three do. Otherwise only the first column does.
 type Row interface {
-	~[2]uint64 | ~[3]uint64 | ~[4]uint64 | ~[8]uint64 | ~[11]uint64 | ~[MaxColumns]uint64
+	~[2]uint64 | ~[3]uint64 | ~[4]uint64 | ~[7]uint64 | ~[8]uint64 | ~[11]uint64 | ~[MaxColumns]uint64
 }
 
 // Key holds the columns by which a [Row] is sorted. The others are zero.
@@ -51,8 +51,19 @@ func (k Key) estimate(first, last Key, n int) int {
 	return int(at)
 }
 
+// keyColumns returns how many columns form the key of a [Row] with so many in all.
+func keyColumns(columns int) int {
+	switch columns {
+	case 2:
+		return 2
+	case 3, 7:
+		return 3
+	}
+	return 1
+}
+
 func keyOf[R Row](r *R) Key {
-	switch last := len(*r) - 1; last {
+	switch last := keyColumns(len(*r)) - 1; last {
 	case 1:
 		return Key{First: (*r)[0], Second: (*r)[1]}
 	case 2:
@@ -100,10 +111,10 @@ func (l *leaf[R, V]) field(offset, column int) uint64 {
 func (l *leaf[R, V]) key(i int) Key {
 	offset := l.offset(i)
 	k := Key{First: l.field(offset, 0)}
-	if len(l.base) <= 3 {
+	if keyColumns(len(l.base)) >= 2 {
 		k.Second = l.field(offset+int(l.widths[0]), 1)
 	}
-	if len(l.base) == 3 {
+	if keyColumns(len(l.base)) == 3 {
 		k.Third = l.field(offset+int(l.widths[0]+l.widths[1]), 2)
 	}
 	return k

@@ -400,8 +400,8 @@ var ServerBugs = []Bug{{
 	Name: "repeated-ack-drops-the-result", Breaks: "the repeat of an ack removes the result that the first attempt has stored",
 	Run: "--workload results --drop-responses 0.2 --time 4s --seed 1", Checkers: []string{"results"},
 	Rules: []string{"results", "backup"},
-	Edits: []Edit{{"fsm/settle_receipts.go", "key := c.receiptKey()", `OLD
-			if q, ok := m.queues.Get(c.Token.Queue); BUG && ok && c.HasResult && q.keepsResults() && m.receipts.has(key, m.nowMs) { q = m.own(q); q.archive.outputs.remove(c.Token.Message); m.done(sp, q) }`}},
+	Edits: []Edit{{"fsm/settle_receipts.go", "sent, repeats := m.findReceipt(c, m.nowMs)", `OLD
+			if q, ok := m.queues.Get(c.Token.Queue); BUG && ok && c.HasResult && q.keepsResults() && repeats { q = m.own(q); q.archive.outputs.remove(c.Token.Message); m.done(sp, q) }`}},
 }, {
 	Name: "replaced-quorum-retires", Breaks: "a node without a leader retires for a restored node, although its quorum is intact",
 	Rules: []string{"restart"},

@@ -60,7 +60,7 @@ func (r *ReceiptRun) continuesWith(next *ReceiptRun) bool {
 
 // digest is a difference between the run's ends, so that the digests of two runs add up to that of their union.
 func (r *ReceiptRun) digest() uint64 {
-	d := digest(90).word(r.Queue).word(r.key().Second).word(r.Content).word(r.Sent.Queue).word(r.Sent.Message)
+	d := digest(120).word(r.Queue).word(r.key().Second).word(r.Content).word(r.Sent.Queue).word(r.Sent.Message)
 	return uint64(d.word(r.end()) - d.word(r.First))
 }
 
@@ -176,7 +176,7 @@ func (all *receiptPeriods) sweep(nowMs int64) (receipts int) {
 // digest is 0 if there are no receipts.
 func (all receiptPeriods) digest() (sum uint64) {
 	for i := range all {
-		sum += uint64(digest(91).word(uint64(all[i].endMs)).word(all[i].content))
+		sum += uint64(digest(121).word(uint64(all[i].endMs)).word(all[i].content))
 	}
 	return sum
 }

@@ -12,8 +12,8 @@ import (
 
 const receiptPeriodMs = 10_000
 
-// leaseAll sends messages to a queue, and returns the leases of all that it can deliver.
-func (r *rig) leaseAll(queue string, messages int) (leases []fsm.Token) {
+// sendAndLease sends messages to a queue, and returns the leases of all that it can deliver.
+func (r *rig) sendAndLease(queue string, messages int) (leases []fsm.Token) {
 	for range messages {
 		r.ok(send(queue, ""))
 	}
@@ -53,7 +53,7 @@ func TestOnlyTheSettlementThatHappenedIsRecognized(t *testing.T) {
 			if round == int(seed%3) {
 				r.ok(fsm.AdoptRules(fsm.ReceiptRuns, false))
 			}
-			granted := append(r.leaseAll("a", 40), r.leaseAll("b", 40)...)
+			granted := append(r.sendAndLease("a", 40), r.sendAndLease("b", 40)...)
 			leases = append(leases, granted...)
 			for _, i := range dice.Perm(len(granted))[10:] { // Ten leases are never settled.
 				ways := settlementsOf(granted[i])
@@ -84,7 +84,7 @@ func TestOnlyTheSettlementThatHappenedIsRecognized(t *testing.T) {
 func TestAcksInAnyOrderLeaveOneRun(t *testing.T) {
 	r := newDeliveryRig(t, nil)
 	r.ok(fsm.AdoptRules(fsm.ReceiptRuns, false))
-	leases := r.leaseAll("q", fsm.MaxReceiveCount)
+	leases := r.sendAndLease("q", fsm.MaxReceiveCount)
 	var half *fsm.Image
 	var runsOfHalf []fsm.ReceiptRunRecord
 	for done, i := range rand.New(rand.NewPCG(1, 0)).Perm(len(leases)) {
@@ -108,7 +108,7 @@ func TestARunLastsForTheWindowAfterItsPeriod(t *testing.T) {
 		r := newDeliveryRig(t, nil)
 		r.ok(fsm.AdoptRules(fsm.ReceiptRuns, false))
 		r.nowMs += receiptPeriodMs - 1
-		leases := r.leaseAll("q", 2)
+		leases := r.sendAndLease("q", 2)
 		earlier, later := settlementsOf(leases[0])[0], settlementsOf(leases[1])[0]
 		r.ok(earlier)
 		r.nowMs++

@@ -244,7 +244,9 @@ func TestGolden(t *testing.T) {
 		"v8.snapshot": probationMachine,
 		"v9.snapshot": func(t testing.TB) *fsm.Machine { return withReasonJob(t, callMachine(t)) },
 
-		"v10.snapshot": func(t testing.TB) *fsm.Machine { return withResults(t, withDeclarations(t, callMachine(t))) },
+		"v10.snapshot": func(t testing.TB) *fsm.Machine {
+			return withReceiptRuns(t, withResults(t, withDeclarations(t, callMachine(t))))
+		},
 	} {
 		t.Run(file, func(t *testing.T) { checkGolden(t, filepath.Join("testdata", file), make(t)) })
 	}

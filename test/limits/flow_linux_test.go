@@ -1,7 +1,6 @@
 package limits
 
 import (
-	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -80,14 +79,8 @@ var flowBatch = slices.Repeat([]client.Message{{Payload: []byte("x")}}, perReque
 
 // passBatch sends a batch and consumes as many messages. The client names the send, and makes the rest repeatable.
 func passBatch(ctx context.Context, api *client.Client) (acked int, err error) {
-	results, err := api.SendBatch(ctx, flowQueue, flowBatch)
-	if err != nil {
+	if _, err := api.SendBatch(ctx, flowQueue, flowBatch); err != nil {
 		return 0, fmt.Errorf("send: %w", err)
-	}
-	for _, r := range results {
-		if r.Err != nil {
-			return 0, fmt.Errorf("send: %w", r.Err)
-		}
 	}
 	for acked < len(flowBatch) {
 		deliveries, err := api.ReceiveBatch(ctx, flowQueue, len(flowBatch)-acked, time.Second)
@@ -107,6 +100,6 @@ func ackAll(ctx context.Context, api *client.Client, deliveries []*client.Delive
 	for i, d := range deliveries {
 		acks[i] = client.Settle{Lease: d.Lease, Op: client.OpAck}
 	}
-	failures, err := api.SettleBatch(ctx, acks)
-	return cmp.Or(err, cmp.Or(failures...))
+	_, err := api.SettleBatch(ctx, acks)
+	return err
 }

@@ -113,9 +113,15 @@ func (q *queue) afterRetention(x message, nowMs int64) message {
 	if x.state != StateFailed {
 		x = x.failed(endMs, FailedByExpiry)
 	}
-	x.firstVisibleMs = max(nowMs-(nowMs-endMs)%q.retentionMs, q.raise.firstSavedMs())
+	if q.rules >= FormerPeriods && q.raise.pending() && endMs <= q.raise.AtMs {
+		endMs = startOfPeriod(endMs, q.raise.FormerMs, q.raise.AtMs) // Until the raise, the periods had the former length.
+	}
+	x.firstVisibleMs = max(startOfPeriod(endMs, q.retentionMs, nowMs), q.raise.firstSavedMs())
 	return x
 }
+
+// startOfPeriod divides the time from firstMs on into periods, and returns the start of the one that contains atMs.
+func startOfPeriod(firstMs, periodMs, atMs int64) int64 { return atMs - (atMs-firstMs)%periodMs }
 
 // firstToExpire returns the message whose retention ends first. It leaves out messages under a sheltered
 // lease, which cannot expire before their entry in q.leases is due.

@@ -1,6 +1,7 @@
 package fsm_test
 
 import (
+	"math/rand/v2"
 	"slices"
 	"testing"
 
@@ -43,5 +44,41 @@ func TestARaiseOfRetentionSavesEveryLivingMessage(t *testing.T) {
 			}
 			check("after a second raise")
 		})
+	}
+}
+
+// A message outlives several periods of a lowered retention while it waits for its dead-letter queue. The retention is
+// raised again, and the sweep finds the message either before or after that.
+func TestADeadLettersExpiryAfterARaiseDoesNotDependOnTheSweep(t *testing.T) {
+	for seed := range uint64(100) {
+		dice := rand.New(rand.NewPCG(seed, 0))
+		const lowSeconds, ownSeconds = 60, 600
+		ageMs := lowSeconds*1000 + dice.Int64N(500_000)
+		laterMs := dice.Int64N(2 * ownSeconds * 1000)
+		lower, raise := limitRetention(fsm.OpUpdateSpool, lowSeconds), limitRetention(fsm.OpUpdateSpool, 0)
+		if seed%2 == 0 {
+			lower, raise = retainFor(fsm.OpUpdateQueue, lowSeconds), retainFor(fsm.OpUpdateQueue, ownSeconds)
+		}
+		expiresAtMs := func(sweepsFirst bool) int64 {
+			r := newRig(t)
+			r.ok(fsm.AdoptRules(fsm.FormerPeriods, false))
+			r.create("dead", nil)
+			r.create("a", func(s *fsm.Settings) {
+				s.RetentionSeconds, s.DeadLetterQueue, s.DeadLetterExpired = ownSeconds, "dead", true
+			})
+			r.ok(lower)
+			r.ok(send("a", "x"))
+			r.nowMs += ageMs
+			r.ok(send("dead", "advances the time"))
+			if sweepsFirst {
+				fsm.FinishOverdue(r.m)
+			}
+			r.ok(raise)
+			r.nowMs += laterMs
+			return r.first("a").ExpiresAtMs
+		}
+		if swept, unswept := expiresAtMs(true), expiresAtMs(false); swept != unswept {
+			t.Errorf("seed %d: the message expires at %d after a sweep, and at %d without one", seed, swept, unswept)
+		}
 	}
 }

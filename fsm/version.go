@@ -244,6 +244,10 @@ const (
 
 	// ReceiptRuns keeps the receipts of settlements as a [ReceiptRun], and up to ten seconds longer.
 	ReceiptRuns Version = 35
+
+	// FormerPeriods gives a message that waits for its dead-letter queue the same expiry, whether the sweep finds it
+	// before or after a [Raise].
+	FormerPeriods Version = 35
 )
 
 // laterOps maps each command after [BaseVersion] to the version that introduced it.

@@ -160,6 +160,7 @@ func TestReceiptRunMemory(t *testing.T) {
 			c.Token, c.Repeatable = fsm.Token{Sort: fsm.Lease, Queue: 1, Message: uint64(i + 1), Moves: 1}, true
 			return c
 		})
+		liveBytes() // The garbage in a sync.Pool survives one collection.
 		freed := -l.growth(func() {
 			l.m.Apply(l.m.AppliedIndex()+1, fsm.Batch{NowMs: l.m.NowMs() + repeatWindowMs + receiptPeriodMs})
 		})

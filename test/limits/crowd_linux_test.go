@@ -20,7 +20,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/support/testtier"
 )
 
-var otherBinary = flag.String("binary", "", "the server that the tests without mounts run, instead of the working tree's")
+var otherBinary = flag.String("binary", "", "the server to test, instead of the working tree's")
 
 const (
 	sharedMiB = 256

@@ -29,7 +29,7 @@ const (
 
 func TestLimitsTogether(t *testing.T) {
 	needMounts(t)
-	binary := parts.Build(t)
+	binary := serverBinary(t)
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			diskMiB := []int{512, 192}[seed%2]

@@ -94,7 +94,7 @@ func (m *Memory) Totals() Totals {
 // loan describes what the keys hold beyond the assured bytes.
 type loan struct {
 	bytes    int64
-	waiting  int64 // how much could be taken back at once
+	yielding int64 // the holds that can be ended at once: long polls, and clients without a key
 	strained bool  // whether memory was borrowed or short at any time since the last loan was described
 }
 
@@ -106,7 +106,8 @@ func (l *ledger) resize(free, most int64) loan {
 	defer l.mu.Unlock()
 	low := min(l.heldAtResize, l.keys.held)
 	high := max(l.heldAtResize, l.keys.held)
-	before := loan{bytes: max(high-l.assured, 0), waiting: l.keys.waiting, strained: l.strained}
+	yielding := l.keys.waiting + l.strangers.held + l.leaving
+	before := loan{bytes: max(high-l.assured, 0), yielding: yielding, strained: l.strained}
 	l.strained = l.keys.held > l.assured
 	fitting := min(max(l.keys.limit, low+free), high+free)
 	l.keys.limit = max(min(fitting, most), l.assured)

@@ -93,6 +93,24 @@ func TestACrowdMakesTheProcessFullOnlyIfItsMemoryLasts(t *testing.T) {
 	}
 }
 
+func TestStalledRequestsAndTheirRefusalsDoNotMakeTheProcessFull(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const limit = 800_000
+		const data, garbage = limit / 10, limit / 20
+		live := int64(data)
+		m := New(limit, func() int64 { return live })
+		for range 1000 {
+			begin(m, 0, 1000).hold.Claim(1)
+		}
+		holds := m.Totals()
+		live = data + garbage + holds.Keys + holds.Strangers
+		time.Sleep(time.Minute)
+		if m.Look(); m.Full() || !m.Critical() {
+			t.Errorf("with %+v, %d bytes count as used, and %d are live", holds, m.Used(), live)
+		}
+	})
+}
+
 func TestFrequentCollectionsBesideACrowdDoNotMakeTheProcessFull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const limit = 800_000

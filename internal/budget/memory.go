@@ -224,7 +224,7 @@ func (m *Memory) Look() {
 	taken, at := m.heap.Load()+m.reserved.Load(), m.limit/100
 	loan := m.ledger.resize(at*fullPercent-taken, at*resumePercent)
 	// Requests that do not merely wait can take minutes to end, so they may fill only the gap up to the critical level.
-	used := max(taken-min(loan.bytes, loan.waiting+at*(criticalPercent-fullPercent)), 0)
+	used := max(taken-min(loan.bytes, loan.yielding+at*(criticalPercent-fullPercent)), 0)
 	now := time.Now()
 	elapsed := now.Sub(*m.looked.Swap(&now))
 	crowded := loan.strained || m.Clients() > m.ledger.assured

@@ -112,7 +112,9 @@ func (s *socket) serveStream(next http.Handler, w http.ResponseWriter, r *http.R
 	defer st.end()
 	bytes := requestBytes - BytesAfterBody(r) + headerBytes(r)
 	st.isUpload = r.ContentLength < 0 || r.ContentLength > ShortBytes
-	if !st.isUpload {
+	if st.isUpload {
+		bytes += ShortBytes // The handler reads the start of a long body into a buffer of that size.
+	} else {
 		bytes += r.ContentLength
 	}
 	s.clients.memory.Begin(&st.hold, s.address, bytes, st)

@@ -15,6 +15,7 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/conns"
 	"github.com/spoolraft/spoolraft/httpapi/internal/input"
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
+	"github.com/spoolraft/spoolraft/internal/budget"
 )
 
 const (
@@ -24,6 +25,9 @@ const (
 	pieceBytes = 32 << 10
 	// maxReusedPieces is the largest number of buffers that one request returns to bodyPieces.
 	maxReusedPieces = 64
+	// earlyJoinBytes is the declared length above which a body gets its final buffer once half of it has arrived. Joining
+	// all of its pieces at the end would take twice its size, which a small node that is full does not have.
+	earlyJoinBytes = 4 << 20
 )
 
 var bodyPieces = sync.Pool{New: func() any { return new([pieceBytes]byte) }}
@@ -121,12 +125,8 @@ func (c *request) readUpTo(maxBytes int64) ([]byte, error) {
 		return head[:c.bytesIn], err
 	}
 
-	var pieces []*[pieceBytes]byte
-	defer func() {
-		for _, piece := range pieces[:min(len(pieces), maxReusedPieces)] {
-			bodyPieces.Put(piece)
-		}
-	}()
+	body := bodyBuffer{head: head}
+	defer body.dropPieces()
 	memory := uploadMemory{c: c}
 	memory.begin()
 	defer memory.giveBack()
@@ -145,22 +145,58 @@ func (c *request) readUpTo(maxBytes int64) ([]byte, error) {
 		if err = memory.grow(c.bytesIn+size, maxBytes); err != nil {
 			break
 		}
-		piece := bodyPieces.Get().(*[pieceBytes]byte)
-		pieces = append(pieces, piece)
-		ended, err = c.fill(piece[:size])
+		declared := c.r.ContentLength
+		joinsEarly := declared > earlyJoinBytes && declared <= room && c.bytesIn >= declared/2
+		if joinsEarly {
+			body.join(c.s.memory, declared)
+		}
+		ended, err = c.fill(body.space(c.bytesIn, size))
 	}
 	conns.EndBody(c.r)
 	err = memory.end(err)
 	if err != nil {
 		return nil, err
 	}
-	c.s.memory.MakeRoom(c.bytesIn)
-	whole := make([]byte, c.bytesIn)
-	rest := whole[copy(whole, head):]
-	for _, piece := range pieces {
+	body.join(c.s.memory, c.bytesIn)
+	return body.whole[:c.bytesIn], nil
+}
+
+// bodyBuffer holds a long body, first in pieces and then as a whole.
+type bodyBuffer struct {
+	head   []byte
+	pieces []*[pieceBytes]byte
+	whole  []byte // nil until the pieces are joined
+}
+
+// space returns the memory for the bytes that follow those that were read, at most one piece of them.
+func (b *bodyBuffer) space(read, size int64) []byte {
+	if b.whole != nil {
+		return b.whole[read : read+size]
+	}
+	piece := bodyPieces.Get().(*[pieceBytes]byte)
+	b.pieces = append(b.pieces, piece)
+	return piece[:size]
+}
+
+// join moves the body to the start of one buffer of the given size, unless it is in one already.
+func (b *bodyBuffer) join(memory *budget.Memory, size int64) {
+	if b.whole != nil {
+		return
+	}
+	memory.MakeRoom(size)
+	b.whole = make([]byte, size)
+	rest := b.whole[copy(b.whole, b.head):]
+	for _, piece := range b.pieces {
 		rest = rest[copy(rest, piece[:]):]
 	}
-	return whole, nil
+	b.dropPieces()
+}
+
+func (b *bodyBuffer) dropPieces() {
+	for _, piece := range b.pieces[:min(len(b.pieces), maxReusedPieces)] {
+		bodyPieces.Put(piece)
+	}
+	b.pieces = nil
 }
 
 // fill reads from the body until buf is full or the body has ended. Unlike [io.ReadFull], it

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -214,6 +215,22 @@ func TestASmallNodeTakesTheBatchesThatFit(t *testing.T) {
 		if got := <-status; got != test.want {
 			t.Errorf("%+v: got %d", test, got)
 		}
+	}
+}
+
+func TestALongBodyDoesNotTakeTwiceItsSize(t *testing.T) {
+	s := newTestServer(t, newLocalBroker(), func(c *Config) { c.Memory = budget.New(64<<20, func() int64 { return 0 }) })
+	newQueue(t, s, "")
+	text := []byte(`{"items": [{"payload": "first"},` + strings.Repeat(" ", 9<<20-100) + `{"payload": "last"}]}`)
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	body, status := upload(s, newRequest("POST", testQueue+"/send-batch", "", nil), int64(len(text)))
+	body.Write(text)
+	body.Close()
+	got := <-status
+	runtime.ReadMemStats(&after)
+	if taken := after.TotalAlloc - before.TotalAlloc; got != http.StatusOK || taken > 15<<20 {
+		t.Errorf("the batch got %d, and took %d KiB", got, taken>>10)
 	}
 }
 

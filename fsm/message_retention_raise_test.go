@@ -73,6 +73,7 @@ func TestADeadLettersExpiryAfterARaiseDoesNotDependOnTheSweep(t *testing.T) {
 			if sweepsFirst {
 				fsm.FinishOverdue(r.m)
 			}
+			fsm.SetCatchUpLimit(r.m, 0) // Otherwise the raise would first apply so few expiries itself.
 			r.ok(raise)
 			r.nowMs += laterMs
 			return r.first("a").ExpiresAtMs

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -205,8 +206,8 @@ func TestReceiptsSlowABusyQueueButRejectNothing(t *testing.T) {
 		makeQueue(t, n, "busy")
 		makeQueue(t, n, "quiet")
 		sendCopies(t, n, plainSend("busy"), 2000)
-		for range 1000 {
-			mustDo(t, n, leaseFrom(t, n, "busy", fsm.Command{Op: fsm.OpAck, Repeatable: true}))
+		for i := range 1000 {
+			mustDo(t, n, fsm.Command{Op: fsm.OpReceive, Queue: "busy", ReceiveKey: fsm.FingerprintOf(fmt.Sprint(i))})
 		}
 		mustDo(t, n, fsm.Command{Op: fsm.OpPurge, Queue: "busy"})
 		u.used["a"].Store(2 << 20 * 84 / 100)

@@ -112,6 +112,9 @@ type Overhead struct {
 // Overhead estimates the memory that belongs to no holder.
 func (m *Machine) Overhead() Overhead {
 	o := Overhead{Receipts: int64(m.receipts.claims.len()+m.receipts.sent.Len()) * heldReceiptBytes}
+	for i := range m.receipts.periods {
+		o.Receipts += int64(m.receipts.periods[i].runs.Bytes())
+	}
 	m.queues.Scan(func(_ uint64, q *queue) bool {
 		o.Queues += int64(heldQueueBytes + len(q.metadata.Text))
 		return true

@@ -11,7 +11,7 @@ import (
 
 const (
 	// messageReceiptBytes is what the receipts of a message take if it is received and acked by itself.
-	messageReceiptBytes = 80
+	messageReceiptBytes = 56
 	// pacedPart is the part of the margin that the receipts of one slowed queue may come to take.
 	pacedPart = 8
 	// paceBurst is how far a queue may be ahead of its pace.

@@ -323,7 +323,7 @@ groups:
         labels: {severity: warning}
         annotations:
           runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/guides/retries-and-dead-letters.md#redrive
-          summary: "{{ $value | humanize }} dead letters are in {{ with $labels.queue }}queue {{ . }} of {{ end }}spool {{ $labels.spool }} of {{ $labels.job }}"
+          summary: "{{ $value | humanize }} messages have been dead-lettered in {{ with $labels.queue }}queue {{ . }} of {{ end }}spool {{ $labels.spool }} of {{ $labels.job }}"
           description: "Read their failure reasons in the console, fix the cause, and redrive or discard them."
 
       - alert: SpoolraftDeadLetterQueueUnavailable

@@ -116,7 +116,7 @@ tests:
           - exp_labels: {severity: warning, job: spoolraft, spool: default}
             exp_annotations:
               runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/guides/retries-and-dead-letters.md#redrive
-              summary: 1 dead letters are in spool default of spoolraft
+              summary: 1 messages have been dead-lettered in spool default of spoolraft
               description: Read their failure reasons in the console, fix the cause, and redrive or discard them.
       - {eval_time: 4m, alertname: SpoolraftMessagesDeadLettered}
 

@@ -184,9 +184,10 @@ func (q *queue) predatesResults(x *message) bool {
 }
 
 // withTenantOf returns the send of an ack-and-send that continues x. The result of its last stage must
-// belong to the tenant of the first, or that tenant's purge would leave it.
+// belong to the tenant of the first, or that tenant's purge would leave it. A message that names a group stays as it
+// is, because a tenant would put it into another group.
 func (q *queue) withTenantOf(x *message, c *Command) *Command {
-	inherits := q.keepsResults() && x.tenant != 0 && c.Envelope.Tenant() == ""
+	inherits := q.keepsResults() && x.tenant != 0 && c.Envelope.label() == ""
 	if !inherits {
 		return c
 	}

@@ -85,15 +85,16 @@ func TestAJobThatBeganBeforeTheSettingNeverSeemsToHaveNoResult(t *testing.T) {
 	}
 }
 
-func TestTheNextStageHasTheTenantUnlessItNamesAnother(t *testing.T) {
-	for named, want := range map[string]string{"": "acme", "globex": "globex"} {
+func TestTheNextStageHasTheTenantUnlessItNamesOneOrAGroup(t *testing.T) {
+	for _, c := range []struct{ tenant, group, want string }{{"", "", "acme"}, {"globex", "", "globex"}, {"", "printer", ""}} {
 		r := newResultRig(t)
 		ref := fsm.Ref{ID: r.ok(inTenant(send("q", ""), "acme")).ID}
 		next := withLease(fsm.OpAckAndSend, r.ok(recv("q")))
 		next.Queue = "q"
-		r.ok(inTenant(next, named))
-		if s := r.m.Status(fsm.DefaultSpool, ref); s.ID == s.First || s.Tenant != want {
-			t.Errorf("with the tenant %q, the next stage is %s", named, show(s))
+		next.Envelope = envelope(c.group, nil)
+		r.ok(inTenant(next, c.tenant))
+		if s := r.m.Status(fsm.DefaultSpool, ref); s.ID == s.First || s.Tenant != c.want {
+			t.Errorf("%+v: the next stage is %s", c, show(s))
 		}
 	}
 }

@@ -176,7 +176,7 @@ func (m *Model) ackAndSend(c *fsm.Command) fsm.Result {
 	if code != fsm.CodeOK {
 		return m.refuseToken(code, c.Token)
 	}
-	if from.keepsResults() && c.Envelope.Tenant() == "" {
+	if from.keepsResults() && c.Envelope.Tenant() == "" && c.Envelope.Group() == "" {
 		c = new(*c)
 		c.Envelope, _ = c.Envelope.WithTenant(msg.tenant())
 	}

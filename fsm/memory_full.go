@@ -81,7 +81,7 @@ func (f *FullNode) Advice() string {
 			"A shorter deduplication window needs fewer keys, but changing it forgets the current ones."
 	}
 	advice := "The node " + f.Name + " has too little " + f.On + " left, so nothing was stored. " + holding +
-		"Consume messages or give that node more " + f.On + ", and then retry. The cluster's status names the largest holders."
+		"Consume messages, keep results for less time or give that node more " + f.On + ", and then retry. The cluster's status names the largest holders."
 	if f.On == OnMemory {
 		advice += " If it says that connections and requests take the memory, use fewer of those instead."
 	}

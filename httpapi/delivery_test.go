@@ -233,7 +233,7 @@ func TestRepeatableSettlements(t *testing.T) {
 		}
 		wantProblem(t, settle(op), 410, "stale_token")
 		wantProblem(t, settle(map[bool]string{true: "fail", false: "ack"}[op == "ack"]+"?repeatable=true"), 410, "stale_token")
-		b.advance(fsm.RepeatWindowSeconds * time.Second)
+		b.advance((fsm.RepeatWindowSeconds + 10) * time.Second) // The receipts of ten seconds expire together.
 		wantProblem(t, settle(op+"?repeatable=true"), 410, "stale_token")
 	}
 }

@@ -5350,7 +5350,7 @@ components:
       content:
         application/json:
           schema: { $ref: "#/components/schemas/ApiError" }
-          example: {"kind": "node_full", "message": "The node n2 has too little memory left, so nothing was stored. Consume messages or give that node more memory, and then retry. The cluster's status names the largest holders. If it says that connections and requests take the memory, use fewer of those instead.", "details": {"node": "n2", "limit": "memory"}}
+          example: {"kind": "node_full", "message": "The node n2 has too little memory left, so nothing was stored. Consume messages, keep results for less time or give that node more memory, and then retry. The cluster's status names the largest holders. If it says that connections and requests take the memory, use fewer of those instead.", "details": {"node": "n2", "limit": "memory"}}
     SpoolFull:
       description: A spool quota was reached (`spool_full`), or a node is out of memory or disk space (`node_full`).
       headers:

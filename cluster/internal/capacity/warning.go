@@ -35,7 +35,7 @@ func (s *Shortage) Warning(r mesh.Resources) (kind, text string) {
 	if s.RejectsAll() {
 		rejected = "all sends"
 	}
-	return warning.NodeFull, fmt.Sprintf("%s has too little %s left, so %s are rejected: ack or delete messages, or give it more %[2]s",
+	return warning.NodeFull, fmt.Sprintf("%s has too little %s left, so %s are rejected: ack or delete messages, keep results for less time, or give it more %[2]s",
 		s.Node, s.Resource, rejected) + s.namedHolders()
 }
 

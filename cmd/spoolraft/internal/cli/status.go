@@ -62,11 +62,7 @@ func printStatuses(w io.Writer, kept []keptStatus, followsTable bool) error {
 		if i > 0 || followsTable {
 			fmt.Fprintln(w)
 		}
-		rows := messageStatusRows(s.Status)
-		if result, _ := s.Bytes(); result != nil {
-			rows = append(rows, []string{"Result", fmt.Sprintf("%d bytes; add --wait to print it", len(result))})
-		}
-		if err := table(w, rows); err != nil {
+		if err := table(w, messageStatusRows(s.Status)); err != nil {
 			return err
 		}
 	}
@@ -88,5 +84,9 @@ func messageStatusRows(s client.Status) [][]string {
 	rows = optional(rows, "Failed by", s.FailedBy)
 	rows = optional(rows, "Reason", s.Reason)
 	rows = optional(rows, "Progress", string(s.Progress))
-	return optional(rows, "Next ID", s.NextID)
+	rows = optional(rows, "Next ID", s.NextID)
+	if result, _ := s.Bytes(); result != nil {
+		rows = append(rows, []string{"Result", fmt.Sprintf("%d bytes, which find --wait prints", len(result))})
+	}
+	return rows
 }

@@ -190,7 +190,10 @@ class Backend(BaseTaskBackend):
         try:
             self._with_result_retention(functools.partial(self.client.update_queue, queue))
         except Refused as e:
-            e.message += f" KEEP_RESULTS needs resultRetentionSeconds={self._result_retention} on the queue {queue}."
+            e.message += (
+                f" KEEP_RESULTS needs resultRetentionSeconds={self._result_retention} on the queue {queue},"
+                " or the spool's limit if that is lower."
+            )
             is_operators_choice = seconds > 0 and e.status == 403
             if not is_operators_choice:
                 raise

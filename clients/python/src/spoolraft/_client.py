@@ -36,7 +36,7 @@ from ._process import per_process
 from ._requests import MAX_PAGE, Destination, Page, Requests, as_item, fits_headers, flag, size_of
 from ._results import REPORT_FOR, report
 from ._shared_call import make_or_share
-from ._status import Ref, Status, WaitTimeout, encode_ref, id_of
+from ._status import DedupKey, Ref, Status, WaitTimeout, encode_ref, id_of
 from ._steps import TICK, Pause, Steps, blocking, caller_gone, run
 from ._transport import Failure, History, Pace, Request, Transport
 from ._waiter import Waiter, Waiting
@@ -272,8 +272,8 @@ class Client:
         ended stays as it is, so check `state`. Given a handle, it returns None. If a response is then lost, the retry
         gets `stale_token` and raises OutcomeUnknown, and `find` tells what happened.
         """
-        if not isinstance(handle, str | Sent):
-            raise TypeError(f"cancel takes an id, a result token, a Sent or a handle, not {handle!r}")
+        if isinstance(handle, DedupKey):
+            raise TypeError("cancel takes no DedupKey; pass the id of its status instead")
         if id := id_of(handle):
             return self._call(self._requests.cancel(id), _end(timeout))
         return self._call(self._requests.discard_by_handle(cast(str, handle)), _end(timeout))

@@ -169,11 +169,14 @@ func TestASmallQueueCannotFeedALargeOneToTheEnd(t *testing.T) {
 	forEachResource(t, func(t *testing.T, h holders, _ string) {
 		deadLetters := fsm.Patch{Set: fsm.FieldDeadLetterQueue, To: fsm.Settings{DeadLetterQueue: "large"}}
 		mustDo(t, h.Node, fsm.Command{Op: fsm.OpUpdateQueue, Queue: "small", Patch: deadLetters})
-		sendCopies(t, h.Node, plainSend("small"), 3)
+		makeQueue(t, h.Node, "backlog")
+		sendCopies(t, h.Node, plainSend("backlog"), 1)
+		time.Sleep(time.Second)
 		passOn := func(from, to string) fsm.Command {
 			return leaseFrom(t, h.Node, from, fsm.Command{Op: fsm.OpAckAndSend, Queue: to, Repeatable: true})
 		}
 		h.fill(10)
+		sendCopies(t, h.Node, plainSend("small"), 3)
 		early := passOn("small", "large")
 		if r := mustDo(t, h.Node, early); r.Code != fsm.CodeOK {
 			t.Errorf("with most of the margin left, an ack-and-send got the code %d", r.Code)
@@ -184,6 +187,9 @@ func TestASmallQueueCannotFeedALargeOneToTheEnd(t *testing.T) {
 		}
 		if r := mustDo(t, h.Node, early); r.Code != fsm.CodeDuplicate {
 			t.Errorf("the repeat of an ack-and-send got the code %d", r.Code)
+		}
+		if r := mustDo(t, h.Node, passOn("backlog", "large")); r.Code != fsm.CodeOK {
+			t.Errorf("the ack-and-send of a message from before the shortage got the code %d", r.Code)
 		}
 		for _, to := range []string{"large", "small"} {
 			if r := mustDo(t, h.Node, passOn("large", to)); r.Code != fsm.CodeOK {

@@ -182,6 +182,16 @@ func (c *Command) SendsMessages() bool {
 	return false
 }
 
+// ContinuesBacklog reports whether a command is an ack-and-send of a message that was stored before the given time.
+func (m *Machine) ContinuesBacklog(c *Command, beforeMs int64) bool {
+	q, ok := m.queues.Get(c.Token.Queue)
+	if !ok || c.Op != OpAckAndSend {
+		return false
+	}
+	x, ok := q.messages.get(c.Token.Message)
+	return ok && x.createdAtMs < beforeMs
+}
+
 // Source returns the queue from which a command would pass messages on to its [Machine.Recipients]. It reports false
 // if the command passes none on, as when an ack-and-send is repeated.
 func (m *Machine) Source(nowMs int64, c *Command) (Holding, bool) {

@@ -2,6 +2,7 @@ package limits
 
 import (
 	"context"
+	"crypto/rand"
 	"flag"
 	"fmt"
 	"io"
@@ -23,6 +24,7 @@ var besideFor = flag.Duration("beside", 10*time.Second, "how long small queues w
 
 const (
 	smallQueues = 100
+	smallKeys   = 500 // that a small queue remembers from the start
 	otherSpool  = "shop"
 	smallPause  = 2 * time.Second        // between the messages of a small queue
 	largePause  = 500 * time.Millisecond // between the rejected batches of a large one
@@ -71,8 +73,7 @@ func (n *neighbors) test() {
 	n.must(err)
 	spools := []*client.Client{n.connect("default"), n.connect(otherSpool)}
 	for i := range smallQueues {
-		_, err := spools[i%2].CreateQueue(ctx, queueName(i), client.Settings{})
-		n.must(err)
+		n.createSmall(spools[i%2], queueName(i))
 		working.Go(func() { n.sendAndConsume(ctx, spools[i%2], queueName(i), smallPause*time.Duration(i)/smallQueues) })
 	}
 	for i := range n.queues {
@@ -105,6 +106,21 @@ func (n *neighbors) test() {
 	n.checkPeaks()
 }
 
+// createSmall makes a queue that holds only the deduplication keys of its earlier messages.
+func (n *neighbors) createSmall(api *client.Client, queue string) {
+	_, err := api.CreateQueue(n.t.Context(), queue, client.Settings{DedupWindowSeconds: new(3600)})
+	n.must(err)
+	messages := make([]client.Message, smallKeys)
+	for i := range messages {
+		messages[i].Key = fmt.Sprint("earlier-", i)
+	}
+	_, err = api.SendBatch(n.t.Context(), queue, messages)
+	n.must(err)
+	deliveries, err := api.ReceiveBatch(n.t.Context(), queue, smallKeys, 0)
+	n.must(err)
+	n.must(ackAll(n.t.Context(), api, deliveries))
+}
+
 func (n *neighbors) connect(spool string) *client.Client {
 	api, err := client.New(client.Config{
 		Nodes: parts.URLs(n.nodes), Key: "dev", Spool: spool, Repeatable: true, RetryFor: 2 * time.Minute,
@@ -126,7 +142,7 @@ func pause(ctx context.Context, d time.Duration) bool {
 // sendAndConsume passes messages through a small queue. The client retries a 503, but not a 507.
 func (n *neighbors) sendAndConsume(ctx context.Context, api *client.Client, queue string, first time.Duration) {
 	for wait := first; pause(ctx, wait); wait = smallPause {
-		if _, err := api.Send(n.t.Context(), queue, client.Message{Payload: []byte("a payment")}); err != nil {
+		if _, err := api.Send(n.t.Context(), queue, client.Message{Payload: []byte("a payment"), Key: rand.Text()}); err != nil {
 			n.t.Errorf("a send to the small queue %s: %v", queue, err)
 			return
 		}

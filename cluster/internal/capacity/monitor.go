@@ -42,6 +42,8 @@ type Monitor struct {
 	keyBytes  atomic.Int64 // the memory that deduplication keys took when they were last counted
 	uncounted atomic.Int64 // how much the state has grown since then
 
+	fullSinceMs atomic.Int64 // the log time at which this node last saw the cluster become full
+
 	censusMu sync.Mutex
 	census   census
 	pacer    pacer
@@ -127,6 +129,9 @@ func (c *Monitor) Update() {
 	measured := c.measureLimits()
 	now := measured.firstFull()
 	was := c.limits.Swap(measured).firstFull()
+	if now != nil && was == nil {
+		c.fullSinceMs.Store(c.cfg.Replica.NowMs())
+	}
 	c.critical.Store(c.isCritical(0))
 	c.exhausted.Store(c.isCritical(c.reserved.Load()))
 	switch {

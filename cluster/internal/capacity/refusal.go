@@ -109,13 +109,14 @@ func (s *Shortage) judgeHolders(holders []fsm.Holding, adds int64) *Refusal {
 // backlogs, so they may go further than sends. But a small queue, whose sends are accepted, must not use up the
 // margin by feeding a large one, and neither must results that are larger than their jobs.
 func (c *Monitor) judgeExchange(s *Shortage, cmd *fsm.Command, recipients []fsm.Holding) *Refusal {
-	if !s.margin.isHalfUsed() {
+	if !s.margin.isPastGrading() {
 		return nil
 	}
 	if r := s.judgeHolders(recipients, 0); r != nil {
 		source, passesOn := c.cfg.Replica.Source(cmd)
 		large := s.Resource.Of(s.largestOf(recipients))
-		if feedsLarger := passesOn && large > max(s.Resource.Of(&source), s.share.small); feedsLarger {
+		feedsLarger := passesOn && large > max(s.Resource.Of(&source), s.share.small)
+		if feedsLarger && !c.cfg.Replica.ContinuesBacklog(cmd, c.fullSinceMs.Load()) {
 			r.Scope = IfItPassesOn
 			return r
 		}

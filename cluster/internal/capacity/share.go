@@ -10,8 +10,8 @@ type margin struct {
 
 func newMargin(size, left int64) margin { return margin{max(size, 1), min(left, size)} }
 
-// isHalfUsed reports whether the resource is closer to its ceiling than to the level at which it became full.
-func (m margin) isHalfUsed() bool { return m.left < m.size/2 }
+// isPastGrading reports whether the part of the margin is used up in which large holders may still grow.
+func (m margin) isPastGrading() bool { return m.size-m.left > m.size/gradedPart }
 
 // share says how much of a full resource one holder may have. DESIGN.md gives the reasons.
 type share struct {
@@ -21,9 +21,11 @@ type share struct {
 }
 
 const (
-	gradedPart = 3  // Holders are refused in the order of their sizes while 1/gradedPart of the margin fills.
-	sharedPart = 4  // All holders share 1/sharedPart of what is left of the margin equally.
-	smallPart  = 16 // The small holders are those that would fit into 1/smallPart of the margin.
+	gradedPart = 3       // Holders are refused in the order of their sizes while 1/gradedPart of the margin fills.
+	minorPart  = 32      // A holder with less than 1/minorPart of the largest one is small,
+	minorEnd   = 5.0 / 6 // and such holders are refused in the order of their sizes until this much of the margin is used.
+	sharedPart = 4       // All holders share 1/sharedPart of what is left of the margin equally.
+	smallPart  = 16      // Holders are also small if they would all fit into 1/smallPart of the margin.
 )
 
 // shareOf is the rule for every resource. It sorts sizes, which has what each holder takes.
@@ -35,7 +37,10 @@ func shareOf(m margin, sizes []int64) share {
 	}
 	used := float64(m.size-m.left) / float64(m.size)
 	graded := int64(float64(largest/2) * (1 - gradedPart*used))
-	return share{limit: max(graded, equalShare(max(m.left, 0)/sharedPart, sizes)), small: equalShare(m.size/smallPart, sizes)}
+	minor := largest / minorPart
+	gradedMinor := int64(float64(minor) * (1 - used/minorEnd))
+	equal := equalShare(max(m.left, 0)/sharedPart, sizes)
+	return share{limit: max(graded, gradedMinor, equal), small: max(minor, equalShare(m.size/smallPart, sizes))}
 }
 
 // equalShare divides bytes equally among the holders of the sorted sizes and one newcomer. What a holder does not need

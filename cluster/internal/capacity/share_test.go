@@ -45,6 +45,19 @@ func TestGrowingHoldersLeaveRoomForASmallOne(t *testing.T) {
 	}
 }
 
+// A queue without a backlog still holds its deduplication keys, and connections or a second backlog can take much of the margin.
+func TestManyHoldersOfAThousandthKeepWorking(t *testing.T) {
+	const largest, size = 150 << 20, 38 << 20
+	for _, count := range []int{1, 100, 10_000} {
+		sizes := append(slices.Repeat([]int64{largest / 1000}, count), largest)
+		for left := int64(size); left > size/5; left -= size / 20 {
+			if s := shareOf(newMargin(size, left), sizes); min(s.limit, s.small) <= sizes[0] || s.limit >= largest {
+				t.Errorf("with %d such holders and %d bytes left, the share is %+v", count, left, s)
+			}
+		}
+	}
+}
+
 func TestHoldersAreRefusedInTheOrderOfTheirSizes(t *testing.T) {
 	sizes := []int64{10, 3000, 20_000, 50_000}
 	for left, want := range map[int64]int{15_000: 1, 12_000: 2, 8000: 3, 0: 4, -500: 4} {

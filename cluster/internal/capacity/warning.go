@@ -35,8 +35,12 @@ func (s *Shortage) Warning(r mesh.Resources) (kind, text string) {
 	if s.RejectsAll() {
 		rejected = "all sends"
 	}
-	return warning.NodeFull, fmt.Sprintf("%s has too little %s left, so %s are rejected: ack or delete messages, keep results for less time, or give it more %[2]s",
-		s.Node, s.Resource, rejected) + s.namedHolders()
+	var orDisconnect string
+	if s.RejectsAll() && s.Resource == Memory { // The member with the least memory left may not be s.Node.
+		orDisconnect = " use fewer connections,"
+	}
+	return warning.NodeFull, fmt.Sprintf("%s has too little %s left, so %s are rejected: ack or delete messages, keep results for less time,%s or give it more %[2]s",
+		s.Node, s.Resource, rejected, orDisconnect) + s.namedHolders()
 }
 
 // namedHolders returns the sentences that end a warning.

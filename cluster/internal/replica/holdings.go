@@ -31,6 +31,13 @@ func (r *Replica) Source(c *fsm.Command) (fsm.Holding, bool) {
 	return r.m.Source(r.NowMs(), c)
 }
 
+// ContinuesBacklog calls [fsm.Machine.ContinuesBacklog].
+func (r *Replica) ContinuesBacklog(c *fsm.Command, beforeMs int64) bool {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.m.ContinuesBacklog(c, beforeMs)
+}
+
 // AddsKey calls [fsm.Machine.AddsKey] with the current time.
 func (r *Replica) AddsKey(c *fsm.Command) bool {
 	r.mu.RLock()

@@ -289,7 +289,11 @@ export class Engine {
     const idle = Math.min(acks.length, this.#idle - this.#reserved);
     const demand = this.#prefetch.demand(idle, this.#held - acks.length, this.#batch.size);
     if (demand.count <= 0) return false;
-    const pace = this.#transport.pace({ lastStart: () => 0, end: () => this.#downloadEnd, firstTimeout: FAILOVER_AFTER });
+    const pace = this.#transport.pace({
+      lastStart: () => 0,
+      end: () => this.#downloadEnd,
+      firstTimeout: FAILOVER_AFTER,
+    });
     const receive = this.#newReceive();
     const result = await this.#poll(receive, { ...demand, waitMs: 0, acks }, pace);
     if (receive.inDoubt) void this.#recover(receive, demand.count);

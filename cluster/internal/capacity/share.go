@@ -22,8 +22,8 @@ type share struct {
 
 const (
 	gradedPart = 3       // Holders are refused in the order of their sizes while 1/gradedPart of the margin fills.
-	minorPart  = 32      // A holder with less than 1/minorPart of the largest one is small,
-	minorEnd   = 5.0 / 6 // and such holders are refused in the order of their sizes until this much of the margin is used.
+	minorPart  = 32      // A holder is small with less than 1/minorPart of what all have, and a quarter of the largest.
+	minorEnd   = 5.0 / 6 // Such holders are refused in the order of their sizes until this much of the margin is used.
 	sharedPart = 4       // All holders share 1/sharedPart of what is left of the margin equally.
 	smallPart  = 16      // Holders are also small if they would all fit into 1/smallPart of the margin.
 )
@@ -31,13 +31,14 @@ const (
 // shareOf is the rule for every resource. It sorts sizes, which has what each holder takes.
 func shareOf(m margin, sizes []int64) share {
 	slices.Sort(sizes)
-	var largest int64
-	if len(sizes) > 0 {
-		largest = sizes[len(sizes)-1]
+	var largest, total int64
+	for _, size := range sizes {
+		largest = size
+		total += size
 	}
 	used := float64(m.size-m.left) / float64(m.size)
 	graded := int64(float64(largest/2) * (1 - gradedPart*used))
-	minor := largest / minorPart
+	minor := min(total/minorPart, largest/4)
 	gradedMinor := int64(float64(minor) * (1 - used/minorEnd))
 	equal := equalShare(max(m.left, 0)/sharedPart, sizes)
 	return share{limit: max(graded, gradedMinor, equal), small: max(minor, equalShare(m.size/smallPart, sizes))}

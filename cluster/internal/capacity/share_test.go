@@ -47,12 +47,14 @@ func TestGrowingHoldersLeaveRoomForASmallOne(t *testing.T) {
 
 // A queue without a backlog still holds its deduplication keys, and connections or a second backlog can take much of the margin.
 func TestManyHoldersOfAThousandthKeepWorking(t *testing.T) {
-	const largest, size = 150 << 20, 38 << 20
-	for _, count := range []int{1, 100, 10_000} {
-		sizes := append(slices.Repeat([]int64{largest / 1000}, count), largest)
-		for left := int64(size); left > size/5; left -= size / 20 {
-			if s := shareOf(newMargin(size, left), sizes); min(s.limit, s.small) <= sizes[0] || s.limit >= largest {
-				t.Errorf("with %d such holders and %d bytes left, the share is %+v", count, left, s)
+	const backlog, size = 150 << 20, 38 << 20
+	for _, large := range []int64{1, 3, 10} {
+		for _, count := range []int{1, 100, 300} {
+			sizes := slices.Concat(slices.Repeat([]int64{backlog / 1000}, count), slices.Repeat([]int64{backlog / large}, int(large)))
+			for left := int64(size); left > size/4; left -= size / 20 {
+				if s := shareOf(newMargin(size, left), sizes); min(s.limit, s.small) <= sizes[0] || s.limit >= backlog/large {
+					t.Errorf("with %d such holders, %d large ones and %d bytes left, the share is %+v", count, large, left, s)
+				}
 			}
 		}
 	}

@@ -3,6 +3,7 @@ package peer
 import (
 	"bufio"
 	"errors"
+	"math"
 	"net"
 	"time"
 
@@ -17,6 +18,8 @@ import (
 const (
 	// farBehind is the number of missing entries from which a new connection saves more round trips than it costs.
 	farBehind = 32
+	// The requests under way may take 1/pendingPart of the follower's memory, which needs several times their size for them.
+	pendingPart = 64
 	// maxWindow is the most requests that are under way at once.
 	maxWindow = 8
 	// maxQueueing is how much longer than a round trip a response may take before the window shrinks.
@@ -33,9 +36,11 @@ type catchUp struct {
 	w        *bufio.Writer
 	r        *streamReader
 
-	next    raft.AppendEntriesRequest // has no entries, and continues the last request sent
-	pending []sentPart                // the requests without a response, oldest first
-	window  int                       // how many requests may be pending
+	next     raft.AppendEntriesRequest // has no entries, and continues the last request sent
+	end      uint64                    // the index of the last entry to send
+	pending  []sentPart                // the requests without a response, oldest first
+	window   int                       // how many requests may be pending
+	maxBytes int                       // see [Transport.maxPendingBytes]
 }
 
 // sentPart is what a [catchUp] remembers of a request.
@@ -53,6 +58,9 @@ func (t *Transport) sendRestOfLog(id raft.ServerID, to raft.ServerAddress, a *ra
 	if end < stored+farBehind || !t.config.AcceptsPipeline(member.ID(id)) {
 		return nil
 	}
+	if !gainsOnRaft(a.Entries, t.maxPendingBytes(id)) {
+		return nil
+	}
 	if t.streamUpTo(id, to, a, end) == nil {
 		return nil
 	}
@@ -61,17 +69,38 @@ func (t *Transport) sendRestOfLog(id raft.ServerID, to raft.ServerAddress, a *ra
 	return t.appendPart(id, to, following(a), resp)
 }
 
-// streamUpTo sends the entries from the end of a up to the index end, and moves a.Entries on with each response.
+// maxPendingBytes returns how many bytes under way keep a stream from sending more.
+func (t *Transport) maxPendingBytes(follower raft.ServerID) int {
+	if limit := t.config.MemoryLimit(member.ID(follower)); limit > 0 {
+		return max(int(limit/pendingPart), MaxAppendBytes)
+	}
+	return math.MaxInt
+}
+
+// gainsOnRaft reports whether a stream sends more of such entries in a round trip than Raft's own requests, which
+// have eight entries and go in parts of MaxAppendBytes.
+func gainsOnRaft(entries []*raft.Log, maxPendingBytes int) bool {
+	const raftEntries = 8
+	areSmall := raftEntries*dataBytes(entries) < len(entries)*MaxAppendBytes
+	return areSmall || maxPendingBytes > MaxAppendBytes
+}
+
+// streamUpTo sends the entries from the end of a up to the index end, for as long as it [gainsOnRaft]. It moves a.Entries
+// on with each response.
 func (t *Transport) streamUpTo(id raft.ServerID, to raft.ServerAddress, a *raft.AppendEntriesRequest, end uint64) error {
 	conn, err := t.stream.Dial(to, t.config.Timeout)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	c := &catchUp{t: t, follower: id, conn: conn, w: newStreamWriter(conn), r: newStreamReader(conn, responseBufferBytes), next: following(a), window: 1}
-	for c.next.PrevLogEntry < end || len(c.pending) > 0 {
-		if maySend := c.next.PrevLogEntry < end && len(c.pending) < c.window; maySend {
-			if err := c.send(end); err != nil {
+	c := &catchUp{
+		t: t, follower: id, conn: conn, w: newStreamWriter(conn), r: newStreamReader(conn, responseBufferBytes),
+		next: following(a), end: end, window: 1, maxBytes: t.maxPendingBytes(id),
+	}
+	for c.next.PrevLogEntry < c.end || len(c.pending) > 0 {
+		hasRoom := len(c.pending) < c.window && c.pendingBytes() < c.maxBytes
+		if c.next.PrevLogEntry < c.end && hasRoom {
+			if err := c.send(); err != nil {
 				return err
 			}
 			continue
@@ -86,13 +115,16 @@ func (t *Transport) streamUpTo(id raft.ServerID, to raft.ServerAddress, a *raft.
 }
 
 // send sends the next request.
-func (c *catchUp) send(end uint64) (err error) {
+func (c *catchUp) send() (err error) {
 	a := c.next
-	a.Entries, err = c.t.read(c.follower, a.PrevLogEntry+1, end, a.Term)
+	a.Entries, err = c.t.read(c.follower, a.PrevLogEntry+1, c.end, a.Term)
 	if err != nil {
 		return err
 	}
 	c.next = following(&a)
+	if !gainsOnRaft(a.Entries, c.maxBytes) {
+		c.end = c.next.PrevLogEntry
+	}
 	last := &raft.Log{Index: c.next.PrevLogEntry, Term: c.next.PrevLogTerm}
 	a.LeaderCommitIndex = c.t.config.FsyncedUpTo(min(a.LeaderCommitIndex, last.Index))
 	c.pending = append(c.pending, sentPart{last: last, bytes: dataBytes(a.Entries), start: time.Now()})
@@ -128,11 +160,14 @@ func (c *catchUp) adjustWindow(responseTime time.Duration) {
 	}
 }
 
-// renewDeadline gives the follower the time for all pending requests.
-func (c *catchUp) renewDeadline() {
-	bytes := 0
+func (c *catchUp) pendingBytes() (bytes int) {
 	for _, p := range c.pending {
 		bytes += p.bytes
 	}
-	_ = c.conn.SetDeadline(time.Now().Add(c.t.timeoutFor(bytes))) // This fails only on a closed connection, where reads and writes fail anyway.
+	return bytes
+}
+
+// renewDeadline gives the follower the time for all pending requests.
+func (c *catchUp) renewDeadline() {
+	_ = c.conn.SetDeadline(time.Now().Add(c.t.timeoutFor(c.pendingBytes()))) // This fails only on a closed connection, where reads and writes fail anyway.
 }

@@ -55,6 +55,8 @@ type TransportConfig struct {
 
 	// RoundTrip returns the round trip to a member while its link is idle.
 	RoundTrip func(member.ID) time.Duration
+	// MemoryLimit returns the memory limit that a member last reported, or 0.
+	MemoryLimit func(member.ID) int64
 	// Grace returns how much longer than usual to wait for a member because of its distance.
 	Grace func(member.ID) time.Duration
 	// Voting reports whether this node is storing a term or a vote.

@@ -94,6 +94,9 @@ func TestMetricsReference(t *testing.T) {
 	response.Body.Close()
 
 	want := documented(t)
+	for _, name := range []string{"spoolraft_full_holder_bytes", "spoolraft_full_holder_items"} {
+		want[name] = strings.NewReplacer(" channel", "", " topic", "").Replace(want[name]) // Prometheus drops a queue's empty labels.
+	}
 	var got map[string]string
 	prometheus.await(t, "every documented metric", func(ctx context.Context) (err error) {
 		if got, err = prometheus.exported(ctx); err != nil {

@@ -116,7 +116,7 @@ func problemLongBody(limit int64, what string) *problem {
 const errNoRoomForBatch fsm.NotAppliedError = "this node has too little free memory for so large a batch (send at most 9 MiB at a time, or consume messages)"
 
 // readUpTo reads the body until it ends or maxBytes have been read. It reserves memory piece by piece, so
-// that a stalled client holds little more memory than the bytes that it has sent.
+// that a stalled client holds little more memory than the bytes that it has sent, or twice as much; see [earlyJoinBytes].
 func (c *request) readUpTo(maxBytes int64) ([]byte, error) {
 	// Most bodies are short, and need no memory beyond what is counted for their request.
 	head := make([]byte, min(maxBytes, conns.ShortBytes))
@@ -142,11 +142,15 @@ func (c *request) readUpTo(maxBytes int64) ([]byte, error) {
 			_ = http.NewResponseController(c.w).SetReadDeadline(time.Now().Add(c.s.bodyTimeout))
 		}
 		size := min(pieceBytes, maxBytes-c.bytesIn)
-		if err = memory.grow(c.bytesIn+size, maxBytes); err != nil {
-			break
-		}
 		declared := c.r.ContentLength
 		joinsEarly := declared > earlyJoinBytes && declared <= room && c.bytesIn >= declared/2
+		takes := c.bytesIn + size
+		if joinsEarly {
+			takes = declared
+		}
+		if err = memory.grow(takes, maxBytes); err != nil {
+			break
+		}
 		if joinsEarly {
 			body.join(c.s.memory, declared)
 		}

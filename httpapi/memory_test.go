@@ -234,6 +234,22 @@ func TestALongBodyDoesNotTakeTwiceItsSize(t *testing.T) {
 	}
 }
 
+func TestAStalledUploadIsCountedWithItsWholeBuffer(t *testing.T) {
+	const length = 6 << 20
+	synctest.Test(t, func(t *testing.T) {
+		s := newTestServer(t, newLocalBroker(), func(c *Config) { c.Memory = budget.New(256<<20, func() int64 { return 0 }) })
+		newQueue(t, s, "")
+		body, status := upload(s, newRequest("POST", testQueue+"/send-batch", "", nil), length)
+		body.Write(make([]byte, length*6/10))
+		synctest.Wait()
+		if held := s.bodies.Held(); held != length {
+			t.Errorf("%d bytes are counted", held)
+		}
+		body.CloseWithError(io.ErrUnexpectedEOF)
+		<-status
+	})
+}
+
 // TestInterleavedUploads checks that bodies arrive intact, although together they exceed the pool
 // and each is read in pieces.
 func TestInterleavedUploads(t *testing.T) {

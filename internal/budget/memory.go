@@ -22,7 +22,7 @@ const (
 )
 
 const (
-	minPause  = time.Second // the shortest pause between forced collections while memory is full
+	minPause  = 100 * time.Millisecond // the shortest pause between forced collections while memory is full
 	maxPause  = 10 * time.Second
 	restTimes = 20 // a pause lasts at least this many times as long as the preceding collection took
 )
@@ -252,11 +252,14 @@ func (m *Memory) Look() {
 	m.mu.Unlock()
 }
 
+// run measures after each garbage collection, and forces one when it is due.
 func (m *Memory) run() {
-	for pause := minPause; ; {
+	pause := minPause
+	var rest time.Duration
+	for {
 		var again <-chan time.Time
 		if m.Full() || m.watched.Load() && m.Headroom() <= 0 { // Work is refused or waits, so nothing else may cause a collection.
-			again = time.After(pause)
+			again = time.After(max(pause, rest))
 		} else {
 			pause = minPause
 		}
@@ -267,9 +270,14 @@ func (m *Memory) run() {
 		case <-again:
 			begun := time.Now()
 			runtime.GC()
-			pause = max(min(2*pause, maxPause), restTimes*time.Since(begun))
+			rest = restTimes * time.Since(begun)
+			pause = min(2*pause, maxPause)
 		}
+		before := m.Used()
 		m.Look()
+		if mayBePeak := m.Used() > before+m.limit/100; mayBePeak { // It must not outlast the requests that caused it.
+			pause = minPause
+		}
 	}
 }
 

@@ -2,7 +2,9 @@ package cluster
 
 import (
 	"context"
+	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -123,8 +125,9 @@ func TestOnlyTheLargestHolderOfKeysIsRefused(t *testing.T) {
 					commands[i] = command(key(first + i))
 				}
 				if full := n.DoAll(t.Context(), commands)[0].Result.FullNode(); full != nil {
-					if want := (fsm.FullNode{Name: "a", On: fsm.OnMemory, KeysOf: holder, Holder: holder, Holds: full.Holds}); *full != want {
-						t.Errorf("the refusal is %+v, want %+v", *full, want)
+					named := full.Name == "a" && full.On == fsm.OnMemory && full.KeysOf == holder && full.Holder == holder
+					if !named || !strings.Contains(full.Holds, fmt.Sprint(first, " deduplication keys")) {
+						t.Errorf("after %d keys of the %s, the refusal is %+v", first, holder, *full)
 					}
 					return first
 				}

@@ -33,6 +33,13 @@ func (u *usage) set(name string, mib int64) {
 	u.memory[name].Look()
 }
 
+// setShare makes a node use a share of its budget, including what it has reserved for its messages.
+func (u *usage) setShare(n *Node, share float64) {
+	memory := u.memory[name(n)]
+	n.replica.WithReserve(func(reserve int64) { u.used[name(n)].Store(int64(share*float64(memory.Limit())) - reserve) })
+	memory.Look()
+}
+
 // refusedFor waits until a send is rejected, and returns the full node that the rejection
 // names.
 func refusedFor(t *testing.T, n *Node) (full fsm.FullNode) {
@@ -65,7 +72,12 @@ func TestAFullNode(t *testing.T) {
 		landed := mustDo(t, leader, keyed("q", "landed", "x"))
 		small := c.otherNames(name(leader))[0]
 		sendCopies(t, leader, plainSend("q"), largeBacklog)
-		u.set(small, 7)
+		c.settled()
+		u.setShare(c.nodes[small], 0.699)
+		if u.memory[small].Full() {
+			t.Error("the node is full below 70%")
+		}
+		u.setShare(c.nodes[small], 0.701)
 		for _, n := range c.nodes {
 			if full := refusedFor(t, n); full.Name != small || full.On != fsm.OnMemory || full.Holder != "queue q" {
 				t.Errorf("%s refuses for %+v, want %s", name(n), full, small)
@@ -93,7 +105,11 @@ func TestAFullNode(t *testing.T) {
 		if r := mustDo(t, leader, ack); r.Code != fsm.CodeOK {
 			t.Errorf("an ack is answered %+v", r)
 		}
-		u.set(small, 6)
+		u.setShare(c.nodes[small], 0.651)
+		if !u.memory[small].Full() {
+			t.Error("the node has room again above 65%")
+		}
+		u.setShare(c.nodes[small], 0.649)
 		taken(t, leader, keyed("q", "new", ""))
 		c.settled()
 	})
@@ -107,7 +123,7 @@ func TestAFullNodeThatIsDown(t *testing.T) {
 		c := newCluster(t, 3, func(name string, cfg *Config) { cfg.Memory = u.memory[name] })
 		makeQueue(t, c.leader(), "q")
 		sendCopies(t, c.leader(), plainSend("q"), largeBacklog)
-		u.set("c", 8)
+		u.setShare(c.nodes["c"], 0.8)
 		refusedFor(t, c.leader())
 		c.stop("c")
 		taken(t, c.leader(), keyed("q", "fits", ""))

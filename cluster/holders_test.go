@@ -42,6 +42,12 @@ func leaseFrom(t *testing.T, n *Node, queue string, c fsm.Command) fsm.Command {
 	return c
 }
 
+// outlastPeak waits, in virtual time, until a node takes its use of memory as lasting.
+func outlastPeak(n *Node) {
+	time.Sleep(2 * time.Second)
+	n.capacity.Update()
+}
+
 // holders is one node with the queues "large" and "small", whose memory or disk the test fills.
 type holders struct {
 	*Node
@@ -65,15 +71,14 @@ func forEachResource(t *testing.T, test func(t *testing.T, h holders, on string)
 			sendCopies(t, n, send, largeBacklog)
 			test(t, holders{n, func(percent int64) {
 				if on == fsm.OnMemory {
-					n.replica.WithReserve(func(reserve int64) { u.used["a"].Store(holderMiB<<20*(7000+15*percent)/10_000 - reserve) })
-					u.memory["a"].Look()
+					u.setShare(n, 0.70+0.15*float64(percent)/100+1e-6)
 				} else {
 					kept := int64(n.disk.ReservedBytes())
 					margin := (kept - max(n.disk.NextSnapshotBytes(), int64(n.replica.Shared().PayloadSizes().InMemory))*5/4) / 2
 					free.Store(kept - margin*percent/100)
 					n.disk.Check()
 				}
-				n.capacity.Update()
+				outlastPeak(n)
 			}}, on)
 		})
 	}
@@ -165,43 +170,72 @@ func TestABatchCannotMakeASmallQueueLarge(t *testing.T) {
 	})
 }
 
-func TestASmallQueueCannotFeedALargeOneToTheEnd(t *testing.T) {
-	forEachResource(t, func(t *testing.T, h holders, _ string) {
-		deadLetters := fsm.Patch{Set: fsm.FieldDeadLetterQueue, To: fsm.Settings{DeadLetterQueue: "large"}}
-		mustDo(t, h.Node, fsm.Command{Op: fsm.OpUpdateQueue, Queue: "small", Patch: deadLetters})
-		makeQueue(t, h.Node, "backlog")
-		sendCopies(t, h.Node, plainSend("backlog"), 1)
-		time.Sleep(time.Second)
-		passOn := func(from, to string) fsm.Command {
-			return leaseFrom(t, h.Node, from, fsm.Command{Op: fsm.OpAckAndSend, Queue: to, Repeatable: true})
+// Each way passes one message from the queue "small" on to "large".
+func TestAQueueThatFeedsALargeOneIsRefusedButStillDrains(t *testing.T) {
+	passOn := func(t *testing.T, n *Node, from, to string) {
+		next := leaseFrom(t, n, from, fsm.Command{Op: fsm.OpAckAndSend, Queue: to, Payload: filler.Text(feederBytes)})
+		if r := mustDo(t, n, next); r.Code != fsm.CodeOK {
+			t.Fatalf("an ack-and-send to %s got the code %d", to, r.Code)
 		}
-		h.fill(10)
-		sendCopies(t, h.Node, plainSend("small"), 3)
-		early := passOn("small", "large")
-		if r := mustDo(t, h.Node, early); r.Code != fsm.CodeOK {
-			t.Errorf("with most of the margin left, an ack-and-send got the code %d", r.Code)
+	}
+	for name, feed := range map[string]func(t *testing.T, n *Node){
+		"ack-and-send": func(t *testing.T, n *Node) { passOn(t, n, "small", "large") },
+		"two stages": func(t *testing.T, n *Node) {
+			passOn(t, n, "small", "middle")
+			passOn(t, n, "middle", "large")
+		},
+		"dead letter": func(t *testing.T, n *Node) {
+			mustDo(t, n, leaseFrom(t, n, "small", fsm.Command{Op: fsm.OpFail}))
+			await.Until(t, "the failed message moves", func() bool { return stats(t, n, "small").Failed == 0 })
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			forEachResource(t, func(t *testing.T, h holders, _ string) { testFeeder(t, h, feed) })
+		})
+	}
+}
+
+const feederBytes = 200
+
+func testFeeder(t *testing.T, h holders, feed func(*testing.T, *Node)) {
+	deadLetters := fsm.Patch{Set: fsm.FieldDeadLetterQueue, To: fsm.Settings{DeadLetterQueue: "large"}}
+	mustDo(t, h.Node, fsm.Command{Op: fsm.OpUpdateQueue, Queue: "small", Patch: deadLetters})
+	makeQueue(t, h.Node, "middle")
+	makeQueue(t, h.Node, "bystander")
+	send := plainSend("small")
+	send.Payload = filler.Text(feederBytes)
+	sendCopies(t, h.Node, send, 1) // It is still there when the sends are refused.
+	h.fill(85)
+	fed := 0
+	for ; mustDo(t, h.Node, send).Code == fsm.CodeOK; fed++ {
+		if fed == largeBacklog/8 {
+			t.Fatal("the sends were never refused")
 		}
+		feed(t, h.Node)
+		h.fill(85)
+	}
+	refused := mustDo(t, h.Node, send)
+	if full := refused.FullNode(); fed < 3 || full == nil || full.Holder != "queue large" {
+		t.Errorf("after %d messages, a send got the code %d, %v", fed, refused.Code, full)
+	}
+	feed(t, h.Node)
+	sendCopies(t, h.Node, plainSend("bystander"), 1)
+
+	mustDo(t, h.Node, fsm.Command{Op: fsm.OpPurge, Queue: "large"})
+	h.fill(85)
+	sendCopies(t, h.Node, send, 1)
+}
+
+func TestALargeQueueOnAFullDiskTakesNoLargerNextStage(t *testing.T) {
+	forEachResource(t, func(t *testing.T, h holders, on string) {
 		h.fill(70)
-		if r := mustDo(t, h.Node, passOn("small", "large")); r.FullNode() == nil || r.FullNode().Holder != "queue large" {
-			t.Errorf("with little of it left, an ack-and-send got the code %d", r.Code)
-		}
-		if r := mustDo(t, h.Node, early); r.Code != fsm.CodeDuplicate {
-			t.Errorf("the repeat of an ack-and-send got the code %d", r.Code)
-		}
-		if r := mustDo(t, h.Node, passOn("backlog", "large")); r.Code != fsm.CodeOK {
-			t.Errorf("the ack-and-send of a message from before the shortage got the code %d", r.Code)
-		}
-		for _, to := range []string{"large", "small"} {
-			if r := mustDo(t, h.Node, passOn("large", to)); r.Code != fsm.CodeOK {
-				t.Errorf("an ack-and-send from the large queue to the %s one got the code %d", to, r.Code)
+		for _, size := range []int{100, 1000} {
+			next := leaseFrom(t, h.Node, "large", fsm.Command{Op: fsm.OpAckAndSend, Queue: "large", Payload: filler.Text(size)})
+			r := mustDo(t, h.Node, next)
+			if wantsRefusal := on == fsm.OnDisk && size > 100; (r.FullNode() != nil) != wantsRefusal {
+				t.Errorf("a next stage of %d bytes got the code %d", size, r.Code)
 			}
 		}
-		mustDo(t, h.Node, leaseFrom(t, h.Node, "small", fsm.Command{Op: fsm.OpFail}))
-		if _, err := h.Do(within(t), &fsm.Command{Op: fsm.OpDeadLetter, Spool: fsm.DefaultSpool, Queue: "small", Count: 1}); err != propose.ErrCritical {
-			t.Errorf("a move to the large dead-letter queue got %v", err)
-		}
-		h.fill(10)
-		await.Until(t, "the failed message moves", func() bool { return stats(t, h.Node, "small").Failed == 0 })
 	})
 }
 
@@ -218,7 +252,7 @@ func TestReceiptsSlowABusyQueueButRejectNothing(t *testing.T) {
 		mustDo(t, n, fsm.Command{Op: fsm.OpPurge, Queue: "busy"})
 		u.used["a"].Store(2 << 20 * 84 / 100)
 		u.memory["a"].Look()
-		n.capacity.Update()
+		outlastPeak(n)
 		accepted := 0
 		for range 20 {
 			switch r, err := n.Do(within(t), new(plainSend("busy"))); {

@@ -151,9 +151,9 @@ func (m *Machine) recipient(c *Command, nowMs int64) (*queue, bool) {
 	switch {
 	case c.hasOutput(), c.Op == OpAckMany:
 		return m.queues.Get(c.Token.Queue)
-	case c.Op == OpDeadLetter, c.Op == OpWork:
+	case c.Op == OpDeadLetter:
 		if from, ok := m.peek(c.Spool, c.Queue, nowMs); ok {
-			return m.peek(c.Spool, from.nextTarget(c.Op, nowMs), nowMs)
+			return m.peek(c.Spool, from.settings.DeadLetterQueue, nowMs)
 		}
 		return nil, false
 	case c.SendsMessages(), c.Op == OpAckAndSend:
@@ -182,27 +182,21 @@ func (c *Command) SendsMessages() bool {
 	return false
 }
 
-// ContinuesBacklog reports whether a command is an ack-and-send of a message that was stored before the given time.
-func (m *Machine) ContinuesBacklog(c *Command, beforeMs int64) bool {
-	q, ok := m.queues.Get(c.Token.Queue)
-	if !ok || c.Op != OpAckAndSend {
-		return false
+// Outflow estimates what an ack-and-send or a dead-letter move would pass on to its [Machine.Recipients], as a
+// holding of the queue that it leaves. It reports false if that is nothing, as when an ack-and-send is repeated.
+func (m *Machine) Outflow(nowMs int64, c *Command) (Holding, bool) {
+	from := func(q *queue, messages, dataBytes int64) Holding {
+		return Holding{Holder: Holder{HolderQueue, q.spool, q.name}, Memory: messages * heldMessageBytes, Disk: dataBytes + messages*snapshotItemBytes}
 	}
-	x, ok := q.messages.get(c.Token.Message)
-	return ok && x.createdAtMs < beforeMs
-}
-
-// Source returns the queue from which a command would pass messages on to its [Machine.Recipients]. It reports false
-// if the command passes none on, as when an ack-and-send is repeated.
-func (m *Machine) Source(nowMs int64, c *Command) (Holding, bool) {
 	switch c.Op {
 	case OpAckAndSend:
 		if q, ok := m.queues.Get(c.Token.Queue); ok && q.messages.has(c.Token.Message) {
-			return m.holdingOf(q), true
+			return from(q, 1, int64(c.DataBytes())), true
 		}
-	case OpDeadLetter, OpWork:
-		if q, ok := m.peek(c.Spool, c.Queue, max(nowMs, m.nowMs)); ok {
-			return m.holdingOf(q), true
+	case OpDeadLetter:
+		if q, ok := m.peek(c.Spool, c.Queue, max(nowMs, m.nowMs)); ok && q.hasDeadLetters() {
+			messages := min(int64(c.Count), int64(q.failures.Len()+q.exhausted.Len()))
+			return from(q, messages, messages*int64(q.dataBytes)/int64(q.messages.len())), true
 		}
 	}
 	return Holding{}, false

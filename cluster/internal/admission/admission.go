@@ -133,7 +133,7 @@ func (a *Controller) ration(i *propose.Item) bool {
 }
 
 // moveNothing keeps a receive with [fsm.Command.NoFailedState] from dead-lettering failed messages. The leader moves
-// them in the background instead, as far as there is room.
+// them in the background instead.
 func moveNothing(i *propose.Item) {
 	plain := *i.Command()
 	plain.NoFailedState = false

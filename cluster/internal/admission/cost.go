@@ -61,13 +61,23 @@ func (r *run) extend(i *propose.Item, cost propose.Cost) {
 	r.cost = r.cost.Plus(cost)
 }
 
-// admit charges a command, and reports whether it may go on to the batcher. If not, admit sees to the
-// command's outcome.
+// admit reports whether a command may go on to the batcher. If not, admit sees to the command's outcome.
 func (a *Controller) admit(i *propose.Item, r *run) bool {
-	c := i.Command()
-	if !c.Stores() {
-		return a.cfg.Capacity.Full() == nil || a.admitWhileFull(i)
+	if i.Command().Stores() {
+		admitted := a.admitStore(i, r)
+		if !admitted {
+			return false
+		}
 	}
+	if a.cfg.Capacity.Full() != nil {
+		a.admitWhileFull(i)
+	}
+	return true
+}
+
+// admitStore is like [Controller.admit] for a command that needs room, and charges it.
+func (a *Controller) admitStore(i *propose.Item, r *run) bool {
+	c := i.Command()
 	copies := a.copiesCost(c)
 	if copies.Disk > propose.MaxPartBytes && c.Divisible() {
 		i.Refuse(propose.ErrBusy) // The node that cut this piece did not know of most subscriptions yet.
@@ -93,25 +103,21 @@ func (a *Controller) admit(i *propose.Item, r *run) bool {
 	return true
 }
 
-// admitWhileFull is like [Controller.admit] for a command that stores nothing new.
-func (a *Controller) admitWhileFull(i *propose.Item) bool {
+// admitWhileFull keeps a command that a full cluster has accepted from using up its margin.
+func (a *Controller) admitWhileFull(i *propose.Item) {
 	c := i.Command()
 	switch {
 	case c.Reason != "":
 		bare := *c
 		bare.Reason = "" // The text would grow the state, but the lease must be able to end.
 		i.Replace(&bare)
-	case c.Op == fsm.OpDeadLetter, c.Op == fsm.OpWork:
-		if a.cfg.Capacity.Judge(c, propose.Cost{}) != nil {
-			i.Refuse(propose.ErrCritical) // Only the leader proposes these, and it tries again.
-			return false
-		}
+	case c.Op == fsm.OpDeadLetter, c.Op == fsm.OpAckAndSend:
+		a.cfg.Capacity.NoteOutflow(c)
 	case receives(c) && c.NoFailedState:
-		if a.cfg.Capacity.Judge(&fsm.Command{Op: fsm.OpDeadLetter, Spool: c.Spool, Queue: c.Queue}, propose.Cost{}) != nil {
-			moveNothing(i)
+		if a.cfg.Capacity.FeedsLargeHolder(&fsm.Command{Op: fsm.OpDeadLetter, Spool: c.Spool, Queue: c.Queue}) {
+			moveNothing(i) // Only the leader's own moves can be counted.
 		}
 	}
-	return true
 }
 
 // charge enters a command's cost in the ledger, and returns its refusal, or nil. The refusal for keys comes last,
@@ -190,9 +196,6 @@ func (a *Controller) needs(c *fsm.Command, refusal *capacity.Refusal) bool {
 		return false
 	case refusal.Scope == capacity.IfItAddsKey:
 		return a.cfg.Replica.AddsKey(c)
-	case refusal.Scope == capacity.IfItPassesOn:
-		_, passesOn := a.cfg.Replica.Source(c)
-		return passesOn
 	}
 	return a.cfg.Replica.Grows(c)
 }

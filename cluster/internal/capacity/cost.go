@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/spoolraft/spoolraft/cluster/internal/propose"
 	"github.com/spoolraft/spoolraft/cluster/member"
@@ -94,6 +95,7 @@ func (c *Monitor) measureLimits() *limits {
 			count(id, c.cfg.Memory.Used(), c.cfg.MemoryLimit(id))
 		}
 	}
+	l.memoryMargin = c.peaks.filter(l.memoryMargin, time.Now())
 	return l
 }
 

@@ -42,10 +42,10 @@ type Monitor struct {
 	keyBytes  atomic.Int64 // the memory that deduplication keys took when they were last counted
 	uncounted atomic.Int64 // how much the state has grown since then
 
-	fullSinceMs atomic.Int64 // the log time at which this node last saw the cluster become full
-
 	censusMu sync.Mutex
 	census   census
+	feeders  feeders
+	peaks    peakFilter
 	pacer    pacer
 }
 
@@ -129,8 +129,8 @@ func (c *Monitor) Update() {
 	measured := c.measureLimits()
 	now := measured.firstFull()
 	was := c.limits.Swap(measured).firstFull()
-	if now != nil && was == nil {
-		c.fullSinceMs.Store(c.cfg.Replica.NowMs())
+	if now == nil {
+		c.feeders.forgetAll()
 	}
 	c.critical.Store(c.isCritical(0))
 	c.exhausted.Store(c.isCritical(c.reserved.Load()))
@@ -228,7 +228,9 @@ func (c *Monitor) OldBytes(full *fsm.FullNode) uint64 {
 // limit. It also updates the memory that is set aside because stored messages grow when they are leased,
 // delayed or failed, and counts the batch against the disk's last measurement.
 func (c *Monitor) OnApplied(b *fsm.Batch, results []fsm.Result) {
-	c.cfg.Memory.Add(footprint(b, results))
+	added := footprint(b, results)
+	c.cfg.Memory.Add(added)
+	c.peaks.stored.Add(added)
 	c.reserve()
 	var cost propose.Cost
 	for i := range b.Commands {

@@ -1,6 +1,8 @@
 package capacity
 
 import (
+	"slices"
+
 	"github.com/spoolraft/spoolraft/cluster/internal/propose"
 	"github.com/spoolraft/spoolraft/fsm"
 )
@@ -18,12 +20,12 @@ type Scope int
 
 // The scopes.
 const (
-	IfItGrows    Scope = iota // see [fsm.Machine.Grows]
-	IfItAddsKey               // see [fsm.Machine.AddsKey]
-	IfItPassesOn              // see [fsm.Machine.Source]
+	IfItGrows   Scope = iota // see [fsm.Machine.Grows]
+	IfItAddsKey              // see [fsm.Machine.AddsKey]
 )
 
-// Judge returns the refusal of a command whose recipients hold too much of the memory or the disk, or nil.
+// Judge returns the refusal of a command whose recipients hold too much of the memory or the disk, or nil. The
+// command must be one that [fsm.Command.Stores].
 func (c *Monitor) Judge(cmd *fsm.Command, cost propose.Cost) *Refusal {
 	shortages := c.Shortages()
 	if len(shortages) == 0 {
@@ -38,7 +40,7 @@ func (c *Monitor) Judge(cmd *fsm.Command, cost propose.Cost) *Refusal {
 		case cmd.Adds():
 			r = s.judgeAddition(cmd, recipients, cost)
 		default:
-			r = c.judgeExchange(s, cmd, recipients)
+			r = c.judgeExchange(s, recipients)
 		}
 		if r != nil && r.Retry == nil {
 			return r
@@ -87,56 +89,41 @@ func (s *Shortage) judgeAddition(cmd *fsm.Command, recipients []fsm.Holding, cos
 	return s.refusal(s.transient)
 }
 
-// judgeHolders returns the refusal for the largest of the holders, if that may not have the given bytes on top.
+// judgeHolders returns the refusal for the heaviest of the holders, if that may not have the given bytes on top.
 func (s *Shortage) judgeHolders(holders []fsm.Holding, adds int64) *Refusal {
-	h := s.largestOf(holders)
-	if h == nil {
+	w := s.heaviest(holders)
+	switch wants := w.bytes + adds; {
+	case len(holders) == 0, wants < s.share.limit:
 		return nil
-	}
-	wants := s.Resource.Of(h) + adds
-	if wants < s.share.limit {
-		return nil
-	}
-	if wants < s.share.small {
+	case max(wants, s.Resource.Of(&w.cause)) < s.share.small:
 		return s.refusal(s.mayRecover())
 	}
 	r := s.refusal(s.transient)
-	r.Full.Holder, r.Full.Holds = h.String(), h.Contents()
+	r.Full.Holder, r.Full.Holds = w.cause.String(), w.cause.Contents()
 	return r
 }
 
 // judgeExchange judges a command that removes a message from one queue as it stores something. Such commands drain
-// backlogs, so they may go further than sends. But a small queue, whose sends are accepted, must not use up the
-// margin by feeding a large one, and neither must results that are larger than their jobs.
-func (c *Monitor) judgeExchange(s *Shortage, cmd *fsm.Command, recipients []fsm.Holding) *Refusal {
-	if !s.margin.isPastGrading() {
-		return nil
-	}
-	if r := s.judgeHolders(recipients, 0); r != nil {
-		source, passesOn := c.cfg.Replica.Source(cmd)
-		large := s.Resource.Of(s.largestOf(recipients))
-		feedsLarger := passesOn && large > max(s.Resource.Of(&source), s.share.small)
-		if feedsLarger && !c.cfg.Replica.ContinuesBacklog(cmd, c.fullSinceMs.Load()) {
-			r.Scope = IfItPassesOn
-			return r
-		}
-		if s.Resource == DiskSpace && large > s.share.small && cmd.Exchanges() {
-			return r
-		}
-	}
-	if s.Resource == Memory && c.Critical() && cmd.Exchanges() {
+// backlogs, so they may go further than sends. But what replaces a message can be much larger on disk, and must not use
+// up the margin there.
+func (c *Monitor) judgeExchange(s *Shortage, recipients []fsm.Holding) *Refusal {
+	isLarge := func(h fsm.Holding) bool { return s.isLarge(h.Disk) }
+	switch {
+	case s.Resource == Memory && c.Critical():
 		return s.refusal(s.transient)
+	case s.Resource == DiskSpace && s.margin.isPastGrading() && slices.ContainsFunc(recipients, isLarge):
+		return s.judgeHolders(recipients, 0)
 	}
 	return nil
 }
 
-func (s *Shortage) largestOf(holders []fsm.Holding) (largest *fsm.Holding) {
+func (s *Shortage) heaviest(holders []fsm.Holding) (heaviest weight) {
 	for i := range holders {
-		if largest == nil || s.Resource.Of(&holders[i]) > s.Resource.Of(largest) {
-			largest = &holders[i]
+		if w := s.feeders.weigh(s.Resource, &holders[i]); i == 0 || w.bytes > heaviest.bytes {
+			heaviest = w
 		}
 	}
-	return largest
+	return heaviest
 }
 
 // mayRecover reports whether a small holder that finds no room may soon find some. Requests end, and a snapshot frees

@@ -73,6 +73,21 @@ func TestHoldersAreRefusedInTheOrderOfTheirSizes(t *testing.T) {
 	}
 }
 
+func TestAPeakUsesUpNoMarginButStoredDataDoes(t *testing.T) {
+	var f peakFilter
+	now := time.Now()
+	for i, step := range []struct {
+		after                  time.Duration
+		stored, measured, want int64
+	}{{0, 0, 90, 90}, {peakTime / 4, 0, -10, 90}, {peakTime / 4, 30, -10, 60}, {peakTime / 4, 0, 70, 70}, {peakTime / 2, 0, 5, 70}, {peakTime / 2, 0, 5, 5}} {
+		now = now.Add(step.after)
+		f.stored.Add(step.stored)
+		if got := f.filter(newMargin(100, step.measured), now); got.left != step.want {
+			t.Errorf("after step %d, %d is left, want %d", i, got.left, step.want)
+		}
+	}
+}
+
 func TestEachDestinationHasItsOwnPace(t *testing.T) {
 	var p pacer
 	busy, quiet, now := destination{queue: "busy"}, destination{queue: "quiet"}, time.Now()

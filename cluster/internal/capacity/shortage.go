@@ -43,8 +43,9 @@ type Shortage struct {
 	// Receipts is the memory of the receipts if sends are slowed down because of them, and otherwise 0.
 	Receipts int64
 
-	margin margin
-	share  share
+	margin  margin
+	share   share
+	feeders *feeders
 	// queues is what the queues would take if they were empty.
 	queues int64
 	// transient says that the receipts take more than any holder, so that the shortage passes by itself.
@@ -55,6 +56,9 @@ type Shortage struct {
 
 // RejectsAll reports whether even an empty queue gets no message.
 func (s *Shortage) RejectsAll() bool { return s.Resource != KeyMemory && s.margin.left <= 0 }
+
+// isLarge reports whether a holder of the given size may take no more, and is a cause of the shortage.
+func (s *Shortage) isLarge(size int64) bool { return size > max(s.share.limit, s.share.small) }
 
 // maxNamed bounds the holders that a status and the metrics name.
 const maxNamed = 10
@@ -108,20 +112,27 @@ func (c *Monitor) Shortages() []Shortage {
 // measure completes a shortage that has its margin, and returns the number of holders.
 func (c *Monitor) measure(s *Shortage) int {
 	var sizes []int64
+	fed := c.feeders.causes()
 	overhead := c.cfg.Replica.Holdings(func(h fsm.Holding) {
+		if _, isFed := fed[h.Holder]; isFed {
+			fed[h.Holder] = h
+		}
 		if size := s.Resource.Of(&h); size > 0 {
 			sizes = append(sizes, size)
 			s.rank(h)
 		}
 	})
 	s.share = shareOf(s.margin, sizes)
+	s.feeders = &c.feeders
+	s.feeders.update(s, fed)
 	var largest int64
 	if len(sizes) > 0 {
 		largest = sizes[len(sizes)-1]
 	}
 	s.hasCause = largest > s.share.small
-	fitting, _ := slices.BinarySearch(sizes, max(s.share.limit, s.share.small)+1)
-	s.Refused = len(sizes) - fitting
+	if fitting := slices.IndexFunc(sizes, s.isLarge); fitting >= 0 {
+		s.Refused = len(sizes) - fitting
+	}
 	s.Largest = s.Largest[:min(s.Refused, len(s.Largest))]
 	if s.Resource != Memory {
 		return len(sizes)

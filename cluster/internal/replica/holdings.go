@@ -24,18 +24,11 @@ func (r *Replica) Recipients(c *fsm.Command) []fsm.Holding {
 	return r.m.Recipients(r.NowMs(), c)
 }
 
-// Source calls [fsm.Machine.Source] with the current time.
-func (r *Replica) Source(c *fsm.Command) (fsm.Holding, bool) {
+// Outflow calls [fsm.Machine.Outflow] with the current time.
+func (r *Replica) Outflow(c *fsm.Command) (fsm.Holding, bool) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	return r.m.Source(r.NowMs(), c)
-}
-
-// ContinuesBacklog calls [fsm.Machine.ContinuesBacklog].
-func (r *Replica) ContinuesBacklog(c *fsm.Command, beforeMs int64) bool {
-	r.mu.RLock()
-	defer r.mu.RUnlock()
-	return r.m.ContinuesBacklog(c, beforeMs)
+	return r.m.Outflow(r.NowMs(), c)
 }
 
 // AddsKey calls [fsm.Machine.AddsKey] with the current time.

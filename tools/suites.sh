@@ -238,9 +238,10 @@ workers-long) ## The scenarios for all workers, with STOPS (100) stops under loa
   long_test . ./test/workers -stops "${STOPS:-100}" "$@" ;;
 installs) ## Each way to install a client, with the two latest versions of npm
   long_test . ./test/operations -run TestClientsInstall "$@" ;;
-limits) ## Requests at several limits at once, and small queues beside those that fill a cluster, on small nodes
+limits) ## Requests at several limits at once, small queues beside those that fill a cluster, and ten minutes of batches, on small nodes
   long_test . ./test/limits -run Together -seed "$(date +%s)" -seeds 30 -rounds 8 "$@"
   long_test . ./test/limits -run BesideLargeOnes -beside 5m -parallel 4 "$@"
+  long_test . ./test/limits -run KeepUpWith -flow 10m "$@"
   ;;
 generated) ## Every generated scenario for the rules on failures
   long_test . ./fsm ./cmd/spoolraft/internal/push -run TestGenerated "$@" ;;

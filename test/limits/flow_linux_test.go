@@ -16,11 +16,14 @@ import (
 )
 
 var (
-	flowFor   = flag.Duration("flow", 15*time.Second, "how long batches flow through each cluster")
+	flowFor   = flag.Duration("flow", 0, "how long batches flow through each cluster, at least")
 	flowNodes = flag.Int("flow-nodes", 3, "how many nodes those clusters have")
 )
 
-const flowQueue = "events"
+const (
+	flowQueue    = "events"
+	flowMessages = 1_000_000 // at least; one receipt for each of them would fill a node of 64 MiB
+)
 
 // TestALoadThatConsumersKeepUpWithIsServed prints its rate with -v, also for a -binary that fails.
 func TestALoadThatConsumersKeepUpWithIsServed(t *testing.T) {
@@ -52,8 +55,8 @@ func TestALoadThatConsumersKeepUpWithIsServed(t *testing.T) {
 	}
 }
 
-// flow passes batches through the queue until the end or the first failure. Each producer consumes a batch before it sends
-// the next, so no backlog arises.
+// flow passes batches through the queue until the end and [flowMessages], or the first failure. Each producer consumes a batch
+// before it sends the next, so no backlog arises.
 func flow(ctx context.Context, api *client.Client, end time.Time) (acked int64, err error) {
 	const producers = 3
 	ctx, fail := context.WithCancelCause(ctx)
@@ -62,7 +65,7 @@ func flow(ctx context.Context, api *client.Client, end time.Time) (acked int64, 
 	var running sync.WaitGroup
 	for range producers {
 		running.Go(func() {
-			for ctx.Err() == nil && time.Now().Before(end) {
+			for ctx.Err() == nil && (time.Now().Before(end) || total.Load() < flowMessages) {
 				count, err := passBatch(ctx, api)
 				if err != nil {
 					fail(err)

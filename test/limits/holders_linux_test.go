@@ -86,8 +86,9 @@ func (n *neighbors) test() {
 	n.awaitFull()
 	n.t.Logf("%d messages filled the %s; free MiB: %v", n.stored.Load(), n.resource, n.freeMiB())
 
-	before := n.passed.Load()
+	before, retriedBefore := n.passed.Load(), n.retried.Load()
 	time.Sleep(*besideFor / 2)
+	n.checkRetries(n.passed.Load()-before, n.retried.Load()-retriedBefore)
 	n.checkPeaks()
 	lost := n.killLeader()
 	time.Sleep(*besideFor / 4)
@@ -104,6 +105,14 @@ func (n *neighbors) test() {
 	}
 	n.drainUntilAccepted()
 	n.checkPeaks()
+}
+
+// checkRetries judges the time in which the cluster was full but had no fault.
+func (n *neighbors) checkRetries(passed, retried int64) {
+	n.t.Logf("before the failover, the small queues passed %d messages with %d retries", passed, retried)
+	if retried > passed/20 {
+		n.t.Error("the small queues needed too many retries")
+	}
 }
 
 // createSmall makes a queue that holds only the deduplication keys of its earlier messages.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/base64"
 	"fmt"
+	"io"
 	"maps"
 	"net/http"
 	"os"
@@ -29,6 +30,21 @@ func documented(t *testing.T) map[string]string {
 		all[row[1]] = strings.Join(regexp.MustCompile(`\w+`).FindAllString(row[2], -1), " ")
 	}
 	return all
+}
+
+// gaugeAt is like [server.exported] for one gauge, but reads a node itself, because Prometheus drops empty labels.
+func gaugeAt(t *testing.T, node *parts.Node, name string) string {
+	response, err := http.Get(node.URL + "/metrics")
+	must(t, err)
+	defer response.Body.Close()
+	page, err := io.ReadAll(response.Body)
+	must(t, err)
+	shape := "gauge"
+	sample := regexp.MustCompile("(?m)^" + name + "{.*}").Find(page)
+	for _, label := range regexp.MustCompile(`(\w+)="`).FindAllSubmatch(sample, -1) {
+		shape += " " + string(label[1])
+	}
+	return shape
 }
 
 // exported returns "TYPE LABEL..." for each of our metrics that Prometheus has scraped.
@@ -94,9 +110,6 @@ func TestMetricsReference(t *testing.T) {
 	response.Body.Close()
 
 	want := documented(t)
-	for _, name := range []string{"spoolraft_full_holder_bytes", "spoolraft_full_holder_items"} {
-		want[name] = strings.NewReplacer(" channel", "", " topic", "").Replace(want[name]) // Prometheus drops a queue's empty labels.
-	}
 	var got map[string]string
 	prometheus.await(t, "every documented metric", func(ctx context.Context) (err error) {
 		if got, err = prometheus.exported(ctx); err != nil {
@@ -107,6 +120,9 @@ func TestMetricsReference(t *testing.T) {
 		}
 		return nil
 	})
+	for _, name := range []string{"spoolraft_full_holder_bytes", "spoolraft_full_holder_items"} {
+		got[name] = gaugeAt(t, full[0], name)
+	}
 	for name, shape := range got {
 		if want[name] != shape {
 			t.Errorf("%s is exported as %q and documented as %q", name, shape, want[name])

@@ -46,7 +46,7 @@ func BenchmarkCopyALongLog(b *testing.B) {
 
 	begun := time.Now()
 	added.Start(b)
-	awaitReady(b, added, begun, send)
+	awaitReady(b, added, begun, time.Hour, send)
 	took := time.Since(begun)
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(took.Seconds(), "s")

@@ -55,7 +55,7 @@ func BenchmarkFillANewNode(b *testing.B) {
 	var peak, peakLog int64
 	begun := time.Now()
 	n.Start(b)
-	awaitReady(b, n, begun, func() {
+	awaitReady(b, n, begun, 10*time.Minute, func() {
 		peak = max(peak, diskUsage(n.Data, "backlog")+diskUsage(n.Data, "snapshots"))
 		peakLog = max(peakLog, diskUsage(n.Data, "log"))
 	})
@@ -111,10 +111,10 @@ func fill(b *testing.B, api *client.Client) (stored int) {
 
 var digits = regexp.MustCompile(`\d+`)
 
-// awaitReady waits up to an hour for a node to become ready, and logs the phases that the node reports.
+// awaitReady waits for a node to become ready, and logs the phases that the node reports.
 // It calls sample after each poll.
-func awaitReady(b *testing.B, n *parts.Node, begun time.Time, sample func()) {
-	for phase := ""; time.Since(begun) < time.Hour; time.Sleep(50 * time.Millisecond) {
+func awaitReady(b *testing.B, n *parts.Node, begun time.Time, patience time.Duration, sample func()) {
+	for phase := ""; time.Since(begun) < patience; time.Sleep(50 * time.Millisecond) {
 		body, ready := request(n.URL + "/readyz")
 		sample()
 		if now := digits.ReplaceAllString(body, "N"); now != phase {

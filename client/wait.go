@@ -152,17 +152,19 @@ func (c *Client) pollStatuses(ctx context.Context, all []*awaited, until string)
 	}
 }
 
-// retryUnreadable lets the messages whose results no node could read go on waiting, after a pause.
+// retryUnreadable lets the messages whose results no node could read go on waiting. It pauses unless another message
+// has ended, whose caller must not wait.
 func retryUnreadable(ctx context.Context, all []*awaited) {
-	mustPause := false
+	anyUnreadable := false
 	for _, a := range all {
 		if errors.Is(a.err, ResultUnreadable) {
 			a.err = nil
 			a.ended = false
-			mustPause = true
+			anyUnreadable = true
 		}
 	}
-	if mustPause {
+	anyEnded := slices.ContainsFunc(all, func(a *awaited) bool { return a.ended })
+	if anyUnreadable && !anyEnded {
 		sleep(ctx, errorPause)
 	}
 }

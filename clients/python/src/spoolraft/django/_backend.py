@@ -192,12 +192,9 @@ class Backend(BaseTaskBackend):
         except Refused as e:
             e.message += (
                 f" KEEP_RESULTS needs resultRetentionSeconds={self._result_retention} on the queue {queue},"
-                " or the spool's limit if that is lower."
+                f" which has {seconds}. Set that, or shorten KEEP_RESULTS."
             )
-            is_operators_choice = seconds > 0 and e.status == 403
-            if not is_operators_choice:
-                raise
-            warn("results are kept for only %d seconds: %s", seconds, e.message)
+            raise
 
     def _create_queue(self, queue: str, timeout: float | None, **settings: Any) -> Json | None:
         """Returns the queue's settings, or None if it existed."""

@@ -282,8 +282,10 @@ class BackendTest(SpoolTest):
         result = echo.enqueue(7)
         assert refreshed(result).status == "READY"
         forbidden = mock.patch.object(spoolraft.Client, "update_queue", side_effect=spoolraft.Refused("No.", 403))
-        with forbidden, self.assertRaisesRegex(CommandError, "resultRetentionSeconds=2592000 on the queue default"):
-            self.work()
+        for seconds in 0, 60:
+            client.update_queue("default", resultRetentionSeconds=seconds)
+            with forbidden, self.assertRaisesRegex(CommandError, f"=2592000 on the queue default, which has {seconds}"):
+                self.work()
         backend.create_queues()
         client.update_queue("default", dedupWindowSeconds=60)  # which forgets the task's key
         self.drain()
@@ -291,6 +293,13 @@ class BackendTest(SpoolTest):
             backend.create_queues()
         assert client.get_queue("default")["settings"]["resultRetentionSeconds"] == 30 * 24 * 3600
         assert refreshed(result).return_value == 7
+
+    def test_a_purge_leaves_the_results(self) -> None:
+        done = echo.enqueue(1)
+        self.drain()
+        echo.enqueue(2)
+        assert self.spool.client.purge_queue("default") == 1
+        assert refreshed(done).return_value == 1
 
     def test_a_task_that_fails_without_a_record_is_reported(self) -> None:
         result = echo.enqueue()

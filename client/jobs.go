@@ -10,7 +10,7 @@ import (
 
 // The actions that a [Job] can apply to its messages.
 const (
-	DiscardAll = "discard" // without a State or a ReasonFilter, it also removes the kept results
+	DiscardAll = "discard" // with a Tenant but no State or ReasonFilter, it also removes the kept results
 	RecoverAll = "recover" // applies to failed messages or, with the State "delayed", runs the messages in a backoff now
 	MoveAll    = "move"
 )

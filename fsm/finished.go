@@ -183,17 +183,20 @@ func (q *queue) predatesResults(x *message) bool {
 	return q.keepsResults() && x.firstReceivedMs <= q.archive.sinceMs
 }
 
-// withTenantOf returns the send of an ack-and-send that continues x. The result of its last stage must
-// belong to the tenant of the first, or that tenant's purge would leave it. A message that names a group stays as it
-// is, because a tenant would put it into another group.
-func (q *queue) withTenantOf(x *message, c *Command) *Command {
-	inherits := q.keepsResults() && x.tenant != 0 && c.Envelope.label() == ""
-	if !inherits {
-		return c
+// withTenantOf returns the send of an ack-and-send that continues x. The result of its last stage must belong to a
+// tenant, or the purge of x's tenant would leave it. A message with a group must name its own, because groups belong
+// to tenants, and an inherited one would put it into another group.
+func (q *queue) withTenantOf(x *message, c *Command) (*Command, Code) {
+	needsTenant := q.keepsResults() && x.tenant != 0 && c.Envelope.Tenant() == ""
+	switch {
+	case !needsTenant:
+		return c, CodeOK
+	case c.Envelope.Group() != "":
+		return nil, CodeGroupNeedsTenant
 	}
 	next := *c
 	next.Envelope, _ = c.Envelope.WithTenant(q.tenants.name(x.tenant)) // A stored name is valid.
-	return &next
+	return &next, CodeOK
 }
 
 // applyResultRetention makes the archive follow the queue's settings and its spool's limit. The caller must have
@@ -289,8 +292,10 @@ func (m *Machine) noteRedrive(sp *spool, o *Origin, letter Finished, next Messag
 	m.count(sp, q, q.counts())
 }
 
-// purgesFinished reports whether the job is a running purge that also removes finished messages.
-func (j *Job) purgesFinished() bool { return j.purges() && j.State == AnyState && !j.ByReason.isSet() }
+// purgesFinished reports whether the job is a running purge of all that a tenant has, including its finished messages.
+func (j *Job) purgesFinished() bool {
+	return j.purges() && j.Tenant != "" && j.State == AnyState && !j.ByReason.isSet()
+}
 
 // purgeFinished removes at most n rows for the purge j, and reports whether more may remain.
 func (q *queue) purgeFinished(j *Job, n int) (more bool) {
@@ -300,7 +305,7 @@ func (q *queue) purgeFinished(j *Job, n int) (more bool) {
 		if f.Number > j.AsOf.Last.Message {
 			return false
 		}
-		selects := j.Tenant == "" || j.Tenant == f.Tenant
+		selects := f.Tenant == j.Tenant
 		more = looks == maxLooks || selects && len(selected) == n
 		if more {
 			return false

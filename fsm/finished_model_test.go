@@ -36,6 +36,8 @@ func (a *author) resultCommand(t *rapid.T) fsm.Command {
 	case "stage":
 		c = aSend(t, c)
 		c.Op, c.Token = fsm.OpAckAndSend, a.living(t, fsm.OpAck, true)
+		c.Envelope = envelope(oneOf(t, "next group", "", "", "", "g"), nil)
+		c = inTenant(c, oneOf(t, "next tenant", "", "", "y"))
 	case "fail":
 		return fsm.Command{Op: fsm.OpFail, Spool: c.Spool, Token: a.living(t, fsm.OpFail, true), Reason: "broken"}
 	case "dead letter":

@@ -85,16 +85,20 @@ func TestAJobThatBeganBeforeTheSettingNeverSeemsToHaveNoResult(t *testing.T) {
 	}
 }
 
-func TestTheNextStageHasTheTenantUnlessItNamesOneOrAGroup(t *testing.T) {
-	for _, c := range []struct{ tenant, group, want string }{{"", "", "acme"}, {"globex", "", "globex"}, {"", "printer", ""}} {
+func TestEveryStageOfATenantsJobHasATenant(t *testing.T) {
+	for _, c := range []struct {
+		tenant, group, want string
+		code                fsm.Code
+	}{{"", "", "acme", fsm.CodeOK}, {"globex", "", "globex", fsm.CodeOK}, {"acme", "printer", "acme", fsm.CodeOK}, {"", "printer", "acme", fsm.CodeGroupNeedsTenant}} {
 		r := newResultRig(t)
 		ref := fsm.Ref{ID: r.ok(inTenant(send("q", ""), "acme")).ID}
 		next := withLease(fsm.OpAckAndSend, r.ok(recv("q")))
 		next.Queue = "q"
 		next.Envelope = envelope(c.group, nil)
-		r.ok(inTenant(next, c.tenant))
-		if s := r.m.Status(fsm.DefaultSpool, ref); s.ID == s.First || s.Tenant != c.want {
-			t.Errorf("%+v: the next stage is %s", c, show(s))
+		r.want(c.code, inTenant(next, c.tenant))
+		s := r.m.Status(fsm.DefaultSpool, ref)
+		if continued := s.ID != s.First; continued != (c.code == fsm.CodeOK) || s.Tenant != c.want {
+			t.Errorf("%+v: the job is %s", c, show(s))
 		}
 	}
 }

@@ -170,7 +170,10 @@ func (m *Machine) ackAndSend(sp *spool, c *Command) Result {
 	if code != CodeOK {
 		return m.refuseToken(code, &x)
 	}
-	c = from.withTenantOf(&x, c)
+	c, code = from.withTenantOf(&x, c)
+	if code != CodeOK {
+		return Result{Code: code}
+	}
 	if c.sentBytes() > MaxPayloadBytes {
 		return Result{Code: CodeInvalidCommand}
 	}

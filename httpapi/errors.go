@@ -446,6 +446,9 @@ func problemOfCode(code fsm.Code, queue string) *problem {
 		return problemOfInput(errCoalescingFixed)
 	case fsm.CodeResultsDisabled:
 		return problemNoResults("The queue keeps no results, so nothing was changed")
+	case fsm.CodeGroupNeedsTenant:
+		return badRequest("The acked message has a tenant and its queue keeps results, so a next stage with a group must name a tenant too. " +
+			"Nothing was acked or sent. Name the same tenant, so that deleting it removes the result")
 	case fsm.CodeStaleToken:
 		return problemStaleToken
 	case fsm.CodeInvalidToken:

@@ -115,7 +115,7 @@ func (m *Model) linkRedrive(msg *message, to fsm.MessageID) {
 
 // purgeKept removes at most count finished messages for a job that has handled all others, and reports whether it is finished.
 func (q *queue) purgeKept(j *fsm.Job, count int) (all bool) {
-	if j.Action != fsm.ActionDiscard || j.State != fsm.AnyState || j.ByReason != (fsm.ReasonFilter{}) {
+	if j.Action != fsm.ActionDiscard || j.Tenant == "" || j.State != fsm.AnyState || j.ByReason != (fsm.ReasonFilter{}) {
 		return true
 	}
 	byNumber := slices.SortedFunc(slices.Values(q.kept), func(a, b kept) int { return cmp.Compare(a.Number, b.Number) })
@@ -123,7 +123,7 @@ func (q *queue) purgeKept(j *fsm.Job, count int) (all bool) {
 		if k.Number <= j.ThroughFinished || k.Number < j.Range.First || k.Number > j.AsOf.Last.Message {
 			continue
 		}
-		if j.Tenant == "" || j.Tenant == k.Tenant {
+		if j.Tenant == k.Tenant {
 			if count == 0 {
 				return false
 			}

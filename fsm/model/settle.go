@@ -176,7 +176,10 @@ func (m *Model) ackAndSend(c *fsm.Command) fsm.Result {
 	if code != fsm.CodeOK {
 		return m.refuseToken(code, c.Token)
 	}
-	if from.keepsResults() && c.Envelope.Tenant() == "" && c.Envelope.Group() == "" {
+	if from.keepsResults() && c.Envelope.Tenant() == "" && msg.tenant() != "" {
+		if c.Envelope.Group() != "" {
+			return refuse(fsm.CodeGroupNeedsTenant)
+		}
 		c = new(*c)
 		c.Envelope, _ = c.Envelope.WithTenant(msg.tenant())
 	}

@@ -69,7 +69,7 @@ func TestResults(t *testing.T) {
 	store("ack-with-result", own[0], markup+" 31 rows")
 	b.open("#/messages?find="+own[0].ID+"&again", "Succeeded")
 
-	b.open("#/queues/exports", "Purge results")
+	b.open("#/queues/exports", "Finished")
 	b.count("Finished", "103")
 	b.screenshot("only-results")
 	b.press("Delete queue")
@@ -96,7 +96,7 @@ func TestResults(t *testing.T) {
 	b.press("Purge the tenant’s results")
 	b.see("This also removes the kept results and statuses of the tenant’s finished messages.")
 	b.click("dialog button.main")
-	b.open("#/queues/exports", "Purge results")
+	b.open("#/queues/exports", "Finished")
 	b.count("Finished", "2")
 
 	reader := signIn(t, node.URL, "reader", sizes[0])

@@ -189,7 +189,7 @@ export class Admin<P extends object> {
     return this.#delete("queue", `${this.requests.queue(queue)}?mode=force`, options, 202);
   }
 
-  /** Discards all messages or one tenant's, even leased ones, and returns their number. Kept results go too, but deduplication keys stay. */
+  /** Discards all messages or one tenant's, even leased ones, and returns their number. A tenant's kept results go too, but deduplication keys stay. */
   async purgeQueue(queue: string, options: CallOptions & { tenant?: string } = {}): Promise<number> {
     checkOptions(options, "tenant", "signal");
     return (await this.#runJob("purge", queue, { action: "discard" }, options)).done;

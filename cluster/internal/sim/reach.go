@@ -52,7 +52,7 @@ var excused = map[string][]string{
 	"An explorer keeps its spool far below this limit, because the model is slow.": {
 		"CodeQueueLimit", "CodeDocumentLimit", "CodeSpoolLimit", "CodeJobLimit", "CodeTopicLimit", "CodeSubscriptionLimit", "CodeCopiesTooLarge",
 	},
-	"It rejects a mistake in the command, which no fault affects.": {"CodeCoalescingFixed", "CodeTopicReplaced", "CodeQueueReplaced", "CodeTopicExists", "CodeJobRunning"},
+	"It rejects a mistake in the command, which no fault affects.": {"CodeCoalescingFixed", "CodeTopicReplaced", "CodeQueueReplaced", "CodeTopicExists", "CodeJobRunning", "CodeGroupNeedsTenant"},
 }
 
 var numberedConstant = regexp.MustCompile(`(?m)^\t(\w+) +(Op|Code) = (\d+)`)

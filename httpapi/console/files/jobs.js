@@ -26,7 +26,7 @@ export function jobButtons(queue, filter, mayMove, latest, done) {
   const make = (action, label = `${actions[action].verb} all${tenant || reason ? ' matches' : ''}…`) => button(label, () => ask(queue, action, filter, latest()).then(done), action === 'discard');
   const redrive = make('redrive');
   const buttons = [state === 'delayed' && make('run', `Run all${tenant || reason ? ' matches' : ''} now…`), state === 'failed' && make('recover'), mayMove && redrive, mayMove && make('move'), make('discard', state || tenant || reason ? undefined : 'Purge queue…')];
-  const purgeResults = make('discard', tenant ? 'Purge the tenant’s results…' : 'Purge results…');
+  const purgeResults = make('discard', 'Purge the tenant’s results…');
   purgeResults.hidden = true;
   return { redrive, purgeResults, buttons: state === 'pending' ? [] : buttons }; // jobs cannot select leased messages
 }
@@ -52,11 +52,11 @@ async function ask(queue, action, filter, counts) {
     perSecond: Number(value(pace)) || undefined, includeLater: includeLater.checked || undefined,
   });
   const which = `${state && `${state} `}message`;
-  const purgesResults = action === 'discard' && !state && !byReason && counts.keepsResults;
-  const alsoResults = purgesResults ? ` This also removes the kept results and statuses of ${tenant ? 'the tenant’s' : 'all'} finished messages.` : '';
+  const mentionsResults = action === 'discard' && !state && !byReason && counts.keepsResults;
+  const resultsNote = tenant ? ' This also removes the kept results and statuses of the tenant’s finished messages.' : ' The kept results stay.';
   return confirm({
     title: `${verb} ${n === 1 ? '' : 'all '}${n === undefined ? `${which}s` : plural(n, which)} of ${tenant && `tenant ${tenant} in `}queue ${queue} in spool ${spool.get()}?`,
-    text: `${byReason && `These are the messages ${describeReason(filter)}. `}${means}${alsoResults} Messages that arrive from now on are not affected.`,
+    text: `${byReason && `These are the messages ${describeReason(filter)}. `}${means}${mentionsResults ? resultsNote : ''} Messages that arrive from now on are not affected.`,
     field: moves ? h('div', { class: 'form' }, to, pace) : later,
     verb, danger: action === 'discard',
     act: () => openJob(queue, id, job()),

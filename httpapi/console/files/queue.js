@@ -143,7 +143,7 @@ export function queuePage({ signal, query, refused, trouble }, name) {
     listing.element.hidden = !page.items.length;
     tools.hidden = !page.items.length && !page.next || !may('receive');
     const hasOnlyResults = now.results > 0 && counts.total === 0;
-    bulk.purgeResults.hidden = !hasOnlyResults || !may('receive') || Boolean(state || byReason || group || text);
+    bulk.purgeResults.hidden = !tenant || !hasOnlyResults || !may('receive') || Boolean(state || byReason || group || text);
     none.hidden = page.items.length > 0 || text !== '';
     if (text) set(searched, describeSearch(page, after));
     choose();

@@ -174,7 +174,7 @@ class Client:
     def purge_queue(self, queue: str, *, tenant: str = _EVERY_TENANT, timeout: float | None = None) -> Steps[int]:
         """Discards all messages or one tenant's, even leased ones, and returns their number.
 
-        It also removes their kept results, which it does not count. Keys stay.
+        A tenant's purge also removes its kept results, which it does not count. Keys stay.
         """
         job = yield from self._run_job("purge", queue, {"action": "discard"}, tenant, timeout)
         return int(job["done"])

@@ -30,13 +30,13 @@ of its messages, or that its outcome could not be read.`
 func queuePurgeCommand() *cobra.Command {
 	return jobCommand(client.Job{Action: client.DiscardAll}, &cobra.Command{
 		Use:   "purge QUEUE",
-		Short: "Discard all messages and kept results of a queue, or the messages in one state",
+		Short: "Discard all messages of a queue, or those in one state",
 		Long: `Discard all messages of a queue, including leased ones, or those in one state. Once
 the purge has started, none of them is delivered or moved. Without --tenant, it is
 refused while a move, a redrive or a recovery runs in the queue.
 
-Without --state or a reason, the purge also removes the kept statuses and results, of the
-whole queue or of --tenant. It does so even if the queue has no messages.` + jobHelp,
+With --tenant, and without --state or a reason, the purge also removes that tenant's kept
+results. Any other purge leaves them until the queue's --result-retention ends.` + jobHelp,
 		Example: `  spoolraft queue purge jobs
   spoolraft queue purge jobs --state failed
   spoolraft queue purge exports --tenant acme`,
@@ -138,7 +138,7 @@ func jobCommand(j client.Job, c *cobra.Command) *cobra.Command {
 		case err != nil || !selectsAll:
 			return err
 		case j.Action == client.DiscardAll:
-			noteRemovedResults(c, api, args[0])
+			noteResults(c, api, args[0], j.Tenant)
 		case j.Action == client.MoveAll && !now.Running():
 			return reportPassedOver(c, api, args[0], now)
 		}
@@ -146,10 +146,14 @@ func jobCommand(j client.Job, c *cobra.Command) *cobra.Command {
 	})
 }
 
-// noteRemovedResults says what a purge's counts leave out. It is silent if the API key may not read the queue.
-func noteRemovedResults(c *cobra.Command, api *client.Client, queue string) {
-	if q, err := api.Queue(c.Context(), queue); err == nil && q.Settings.ResultRetentionSeconds > 0 {
-		term.Notef(c.ErrOrStderr(), "the purge also removes kept statuses and results, which it does not count")
+// noteResults says what a purge's counts leave out. It is silent if the API key may not read the queue.
+func noteResults(c *cobra.Command, api *client.Client, queue, tenant string) {
+	switch q, err := api.Queue(c.Context(), queue); {
+	case err != nil, q.Settings.ResultRetentionSeconds == 0:
+	case tenant != "":
+		term.Notef(c.ErrOrStderr(), "the purge also removes the tenant's kept results, which it does not count")
+	default:
+		term.Notef(c.ErrOrStderr(), "the kept results stay; to remove them, shorten the queue's --result-retention")
 	}
 }
 

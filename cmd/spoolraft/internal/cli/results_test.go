@@ -138,10 +138,11 @@ func TestFindTellsEndingsApart(t *testing.T) {
 	s.prints("find 2-3 --trail", "State failed", "Reason declined Next ID 1-1")
 
 	s.prints("queue get q", "Results 3 kept")
-	s.exits(exit.Done, "also removes kept", "", "queue purge q --tenant acme")
+	s.exits(exit.Done, "also removes the tenant's kept", "", "queue purge q --tenant acme")
 	s.prints("queue get q", "Results 2 kept")
-	s.ok("queue purge q")
-	s.exits(exit.NoResult, "is gone", "", "find 2-2 --wait")
+	s.exits(exit.NoResult, "is gone", "", "find 2-1 --wait")
+	s.exits(exit.Done, "the kept results stay", "", "queue purge q")
+	s.prints("queue get q", "Results 2 kept")
 }
 
 func TestResultsWithNarrowKeys(t *testing.T) {

@@ -184,15 +184,16 @@ class Backend(BaseTaskBackend):
 
     def _keep_results_in(self, queue: str) -> None:
         """Only raises the retention, because lowering it would lose results."""
-        seconds = self.client.get_queue(queue)["settings"].get("resultRetentionSeconds", 0)
-        if seconds >= self._result_retention:
+        settings = self.client.get_queue(queue)["settings"]
+        seconds = settings.get("resultRetentionSeconds", 0)
+        if seconds >= min(self._result_retention, _spool_limit(settings)):
             return
         try:
             self._with_result_retention(functools.partial(self.client.update_queue, queue))
         except Refused as e:
             e.message += (
                 f" KEEP_RESULTS needs resultRetentionSeconds={self._result_retention} on the queue {queue},"
-                f" which has {seconds}. Set that, or shorten KEEP_RESULTS."
+                f" which has {seconds}. Set that, or shorten KEEP_RESULTS if the spool allows less."
             )
             raise
 
@@ -399,6 +400,13 @@ def backends_with_outbox() -> list[Backend]:
     ]
     backends = [tasks.task_backends[alias] for alias in aliases]
     return [backend for backend in backends if isinstance(backend, Backend) and backend._uses_outbox]
+
+
+def _spool_limit(settings: Json) -> int:
+    """Returns the spool's maxRetentionSeconds as far as a queue shows it, because only an admin key can read it."""
+    effective: int = settings.get("effectiveRetentionSeconds", 0)
+    is_limited = effective not in (0, settings["retentionSeconds"])
+    return effective if is_limited else LONGEST_RETENTION
 
 
 def _size(message: Message) -> int:

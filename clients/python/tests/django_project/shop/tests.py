@@ -190,6 +190,10 @@ class BackendTest(SpoolTest):
         backend.create_queues()
         for queue in "default", "mail":
             assert self.spool.client.get_queue(queue)["settings"]["resultRetentionSeconds"] == 600
+        with mock.patch.object(spoolraft.Client, "update_queue", side_effect=spoolraft.Refused("No.", 403)):
+            result = echo.enqueue(7)
+            self.work("--max-tasks", "1")
+        assert refreshed(result).return_value == 7
 
     def test_a_manual_transaction_is_rejected(self) -> None:
         transaction.set_autocommit(False)

@@ -89,7 +89,7 @@ const (
 	CodeResultsDisabled Code = 64 // the queue has no [Settings.ResultRetentionSeconds]
 	CodeMessageNotFound Code = 65 // for a [Status]: the spool has never had the message, or does not remember its key
 
-	CodeGroupNeedsTenant Code = 66 // the next stage of a tenant's message names a group but no tenant, and its queue keeps results
+	CodeGroupNeedsTenant Code = 66 // the next stage of a tenant's message names a group but no tenant, and one of the two queues keeps results
 )
 
 // Changed reports whether the command changed anything. It is false for a duplicate.

@@ -183,19 +183,22 @@ func (q *queue) predatesResults(x *message) bool {
 	return q.keepsResults() && x.firstReceivedMs <= q.archive.sinceMs
 }
 
-// withTenantOf returns the send of an ack-and-send that continues x. The result of its last stage must belong to a
-// tenant, or the purge of x's tenant would leave it. A message with a group must name its own, because groups belong
-// to tenants, and an inherited one would put it into another group.
-func (q *queue) withTenantOf(x *message, c *Command) (*Command, Code) {
-	needsTenant := q.keepsResults() && x.tenant != 0 && c.Envelope.Tenant() == ""
-	switch {
-	case !needsTenant:
+// withTenantOf returns the send of an ack-and-send that continues the message x of a queue. Where results are kept, the
+// next stage must belong to a tenant, or the purge of x's tenant would leave its result. A message with a group must
+// name its own, because groups belong to tenants, and an inherited one would put it into another group.
+func (m *Machine) withTenantOf(from *queue, x *message, c *Command) (*Command, Code) {
+	if losesTenant := x.tenant != 0 && c.Envelope.Tenant() == ""; !losesTenant {
+		return c, CodeOK
+	}
+	to, exists := m.peekDestination(c, m.nowMs)
+	switch keepsResults := from.keepsResults() || exists && to.keepsResults(); {
+	case !keepsResults:
 		return c, CodeOK
 	case c.Envelope.Group() != "":
 		return nil, CodeGroupNeedsTenant
 	}
 	next := *c
-	next.Envelope, _ = c.Envelope.WithTenant(q.tenants.name(x.tenant)) // A stored name is valid.
+	next.Envelope, _ = c.Envelope.WithTenant(from.tenants.name(x.tenant)) // A stored name is valid.
 	return &next, CodeOK
 }
 

@@ -103,6 +103,17 @@ func TestEveryStageOfATenantsJobHasATenant(t *testing.T) {
 	}
 }
 
+func TestAStageThatEntersAQueueWithResultsHasItsTenant(t *testing.T) {
+	r := newResultRig(t)
+	r.ok(fsm.Command{Op: fsm.OpCreateQueue, Queue: "plain"})
+	r.ok(inTenant(send("plain", ""), "acme"))
+	next := withLease(fsm.OpAckAndSend, r.ok(recv("plain")))
+	next.Queue = "q"
+	if s := r.m.Status(fsm.DefaultSpool, fsm.Ref{ID: r.ok(next).ID}); s.Tenant != "acme" {
+		t.Errorf("the next stage is %s", show(s))
+	}
+}
+
 func TestALongChainOfStagesIsFollowedInSteps(t *testing.T) {
 	r := newResultRig(t)
 	ref := fsm.Ref{ID: r.ok(send("q", "")).ID}

@@ -170,7 +170,7 @@ func (m *Machine) ackAndSend(sp *spool, c *Command) Result {
 	if code != CodeOK {
 		return m.refuseToken(code, &x)
 	}
-	c, code = from.withTenantOf(&x, c)
+	c, code = m.withTenantOf(from, &x, c)
 	if code != CodeOK {
 		return Result{Code: code}
 	}

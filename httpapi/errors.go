@@ -295,7 +295,7 @@ func quotaName(quota fsm.QuotaKind) string {
 func problemSpoolFull(quota fsm.QuotaKind, limit uint64) *problem {
 	name := quotaName(quota)
 	return &problem{status: 507, kind: "spool_full", details: map[string]any{"limit": name, "max": limit},
-		message: fmt.Sprintf("The spool has reached its quota of %d %s, so the message was not stored. Consume messages, wait for some or for kept results to expire, or raise the quota, and then retry.", limit, name)}
+		message: fmt.Sprintf("The spool has reached its quota of %d %s, so the message was not stored. Consume messages, keep results for less time, wait for expiries or raise the quota, and then retry.", limit, name)}
 }
 
 // problemNodeFull returns the response for a node that has too little memory or disk space.
@@ -447,8 +447,8 @@ func problemOfCode(code fsm.Code, queue string) *problem {
 	case fsm.CodeResultsDisabled:
 		return problemNoResults("The queue keeps no results, so nothing was changed")
 	case fsm.CodeGroupNeedsTenant:
-		return badRequest("The acked message has a tenant and its queue keeps results, so a next stage with a group must name a tenant too. " +
-			"Nothing was acked or sent. Name the same tenant, so that deleting it removes the result")
+		return badRequest("The acked message has a tenant and results are kept, so a next stage with a group must name a tenant too. " +
+			"Name the same one, so that deleting it removes the result")
 	case fsm.CodeStaleToken:
 		return problemStaleToken
 	case fsm.CodeInvalidToken:

@@ -5359,4 +5359,4 @@ components:
       content:
         application/json:
           schema: { $ref: "#/components/schemas/ApiError" }
-          example: {"kind": "spool_full", "message": "The spool has reached its quota of 1000 messages, so the message was not stored. Consume messages, wait for some or for kept results to expire, or raise the quota, and then retry.", "details": {"limit": "messages", "max": 1000}}
+          example: {"kind": "spool_full", "message": "The spool has reached its quota of 1000 messages, so the message was not stored. Consume messages, keep results for less time, wait for expiries or raise the quota, and then retry.", "details": {"limit": "messages", "max": 1000}}

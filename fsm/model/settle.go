@@ -176,7 +176,9 @@ func (m *Model) ackAndSend(c *fsm.Command) fsm.Result {
 	if code != fsm.CodeOK {
 		return m.refuseToken(code, c.Token)
 	}
-	if from.keepsResults() && c.Envelope.Tenant() == "" && msg.tenant() != "" {
+	destination, _ := m.destination(c)
+	keepsResults := from.keepsResults() || destination != nil && destination.keepsResults()
+	if keepsResults && c.Envelope.Tenant() == "" && msg.tenant() != "" {
 		if c.Envelope.Group() != "" {
 			return refuse(fsm.CodeGroupNeedsTenant)
 		}

@@ -38,7 +38,7 @@ var apiErrors = map[string]apiError{
 	fault503: {status: http.StatusServiceUnavailable, Kind: "no_leader", retryAfterSeconds: 1,
 		Message: "The cluster is unavailable because " + noLeader + ". The request was not applied and never will be. Retry after the time in Retry-After."},
 	fault507: {status: http.StatusInsufficientStorage, Kind: "spool_full", Details: map[string]any{"limit": "messages", "max": pretendedQuota},
-		Message: "The spool has reached its quota of " + strconv.Itoa(pretendedQuota) + " messages, so the message was not stored. Consume messages, wait for some or for kept results to expire, or raise the quota, and then retry."},
+		Message: "The spool has reached its quota of " + strconv.Itoa(pretendedQuota) + " messages, so the message was not stored. Consume messages, keep results for less time, wait for expiries or raise the quota, and then retry."},
 }
 
 // failNative responds to a request of the native API with the rule's error.

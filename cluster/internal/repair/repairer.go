@@ -172,7 +172,7 @@ func (r *Repairer) describeUnavailable(t backlog.Tally) string {
 func (r *Repairer) describeLost(t backlog.Tally) string {
 	text := "no node has a good copy of the payload of " + r.name(t) + ". Such a message is never delivered: send it again and discard it"
 	if slices.ContainsFunc(t.Named, fsm.MessageID.IsOutput) {
-		text += ". Such a result cannot be read, and is reported until it expires or is purged"
+		text += ". Such a result cannot be read, and is reported until it expires"
 	}
 	return text
 }

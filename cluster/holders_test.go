@@ -55,33 +55,36 @@ type holders struct {
 }
 
 func forEachResource(t *testing.T, test func(t *testing.T, h holders, on string)) {
-	for _, on := range []string{fsm.OnMemory, fsm.OnDisk} {
-		runVirtual(t, on, func(t *testing.T) {
-			u := newUsage(map[string]int64{"a": holderMiB})
-			var free atomic.Int64
-			free.Store(4 * holderMiB << 20)
-			n := newCluster(t, 1, func(name string, cfg *Config) {
-				cfg.Memory, cfg.tuning.minFreeBytes = u.memory[name], 1
-				cfg.tuning.diskSpace = func(string) (uint64, uint64, error) { return uint64(free.Load()), 4 * holderMiB << 20, nil }
-			}).leader()
-			makeQueue(t, n, "large")
-			makeQueue(t, n, "small")
-			send := plainSend("large")
-			send.Payload = filler.Text(100)
-			sendCopies(t, n, send, largeBacklog)
-			test(t, holders{n, func(percent int64) {
-				if on == fsm.OnMemory {
-					u.setShare(n, 0.70+0.15*float64(percent)/100+1e-6)
-				} else {
-					kept := int64(n.disk.ReservedBytes())
-					margin := (kept - max(n.disk.NextSnapshotBytes(), int64(n.replica.Shared().PayloadSizes().InMemory))*5/4) / 2
-					free.Store(kept - margin*percent/100)
-					n.disk.Check()
-				}
-				outlastPeak(n)
-			}}, on)
-		})
-	}
+	withResource(t, fsm.OnMemory, test)
+	withResource(t, fsm.OnDisk, test)
+}
+
+func withResource(t *testing.T, on string, test func(t *testing.T, h holders, on string)) {
+	runVirtual(t, on, func(t *testing.T) {
+		u := newUsage(map[string]int64{"a": holderMiB})
+		var free atomic.Int64
+		free.Store(4 * holderMiB << 20)
+		n := newCluster(t, 1, func(name string, cfg *Config) {
+			cfg.Memory, cfg.tuning.minFreeBytes = u.memory[name], 1
+			cfg.tuning.diskSpace = func(string) (uint64, uint64, error) { return uint64(free.Load()), 4 * holderMiB << 20, nil }
+		}).leader()
+		makeQueue(t, n, "large")
+		makeQueue(t, n, "small")
+		send := plainSend("large")
+		send.Payload = filler.Text(100)
+		sendCopies(t, n, send, largeBacklog)
+		test(t, holders{n, func(percent int64) {
+			if on == fsm.OnMemory {
+				u.setShare(n, 0.70+0.15*float64(percent)/100+1e-6)
+			} else {
+				kept := int64(n.disk.ReservedBytes())
+				margin := (kept - max(n.disk.NextSnapshotBytes(), int64(n.replica.Shared().PayloadSizes().InMemory))*5/4) / 2
+				free.Store(kept - margin*percent/100)
+				n.disk.Check()
+			}
+			outlastPeak(n)
+		}}, on)
+	})
 }
 
 func TestEveryWayIntoALargeQueueIsRefused(t *testing.T) {
@@ -184,6 +187,12 @@ func TestAQueueThatFeedsALargeOneIsRefusedButStillDrains(t *testing.T) {
 			passOn(t, n, "small", "middle")
 			passOn(t, n, "middle", "large")
 		},
+		"move job": func(t *testing.T, n *Node) {
+			passOn(t, n, "small", "middle")
+			move := &fsm.JobOrder{Action: fsm.ActionMove, To: "large"}
+			mustDo(t, n, fsm.Command{Op: fsm.OpOpenJob, Queue: "middle", Name: fmt.Sprint("move", stats(t, n, "large").Total), JobOrder: move})
+			await.Until(t, "the job ends", func() bool { return stats(t, n, "middle").Total == 0 })
+		},
 		"dead letter": func(t *testing.T, n *Node) {
 			mustDo(t, n, leaseFrom(t, n, "small", fsm.Command{Op: fsm.OpFail}))
 			await.Until(t, "the failed message moves", func() bool { return stats(t, n, "small").Failed == 0 })
@@ -215,7 +224,7 @@ func testFeeder(t *testing.T, h holders, feed func(*testing.T, *Node)) {
 		h.fill(85)
 	}
 	refused := mustDo(t, h.Node, send)
-	if full := refused.FullNode(); fed < 3 || full == nil || full.Holder != "queue large" {
+	if full := refused.FullNode(); fed < 3 || full == nil || full.Holder != "queue large" || !full.IsFed {
 		t.Errorf("after %d messages, a send got the code %d, %v", fed, refused.Code, full)
 	}
 	feed(t, h.Node)
@@ -224,6 +233,31 @@ func testFeeder(t *testing.T, h holders, feed func(*testing.T, *Node)) {
 	mustDo(t, h.Node, fsm.Command{Op: fsm.OpPurge, Queue: "large"})
 	h.fill(85)
 	sendCopies(t, h.Node, send, 1)
+}
+
+func TestManyFeedersShareOnePartOfTheMargin(t *testing.T) {
+	withResource(t, fsm.OnMemory, func(t *testing.T, h holders, _ string) {
+		const feeders = 20
+		for i := range feeders {
+			makeQueue(t, h.Node, fmt.Sprint("feeder", i))
+		}
+		for refused := 0; refused < feeders; {
+			h.fill(60)
+			refused = 0
+			for i := range feeders {
+				send := plainSend(fmt.Sprint("feeder", i))
+				if mustDo(t, h.Node, send).Code != fsm.CodeOK {
+					refused++
+					continue
+				}
+				mustDo(t, h.Node, leaseFrom(t, h.Node, send.Queue, fsm.Command{Op: fsm.OpAckAndSend, Queue: "large"}))
+			}
+		}
+		const quarterOfWhatIsLeft = holderMiB << 20 * 15 / 100 * 40 / 100 / 4
+		if passed := stats(t, h.Node, "large").Total - largeBacklog; passed*72 > quarterOfWhatIsLeft || passed < feeders {
+			t.Errorf("the feeders passed on %d messages", passed)
+		}
+	})
 }
 
 func TestALargeQueueOnAFullDiskTakesNoLargerNextStage(t *testing.T) {

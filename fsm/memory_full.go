@@ -18,12 +18,14 @@ type FullNode struct {
 	// Holder is the recipient of the command that holds too much, if there is one. It is never in another spool.
 	Holder string
 	Holds  string // its [Holding.Contents]
+	IsFed  bool   // the Holder is not the recipient, but the recipient passes its messages on to it
 }
 
-// keysOf precedes [FullNode.KeysOf] in a result, and holds precedes [FullNode.Holds].
+// In a result, keysOf precedes [FullNode.KeysOf], holds precedes [FullNode.Holds], and fed marks [FullNode.IsFed].
 const (
 	keysOf = " with the deduplication keys of the "
 	holds  = " holds "
+	fed    = "fed "
 )
 
 // Refusal returns the result for a command that was not proposed because the node f is full. The result
@@ -34,10 +36,13 @@ func (f *FullNode) Refusal() Result {
 		r.Payload += keysOf + f.KeysOf
 	}
 	if f.Holder != "" {
-		rest := holds + f.Holds
-		r.Reason = f.Holder + rest
+		holder, rest := f.Holder, holds+f.Holds
+		if f.IsFed {
+			holder = fed + holder
+		}
+		r.Reason = holder + rest
 		if len(r.Reason) > MaxReasonBytes {
-			r.Reason = f.Holder[:MaxReasonBytes-len(rest)-len("...")] + "..." + rest
+			r.Reason = holder[:MaxReasonBytes-len(rest)-len("...")] + "..." + rest
 		}
 	}
 	return r
@@ -54,6 +59,7 @@ func (r *Result) FullNode() *FullNode {
 	f.Name, f.KeysOf, _ = strings.Cut(name, keysOf)
 	if at := strings.LastIndex(r.Reason, holds); at >= 0 { // A queue may have the name "holds".
 		f.Holder, f.Holds = r.Reason[:at], r.Reason[at+len(holds):]
+		f.Holder, f.IsFed = strings.CutPrefix(f.Holder, fed)
 	}
 	return f
 }
@@ -66,6 +72,9 @@ func (f *FullNode) String() string {
 	if f.Holder != "" {
 		text += ", and the " + f.Holder + holds + f.Holds
 	}
+	if f.IsFed {
+		text += " and gets messages from this queue"
+	}
 	return text
 }
 
@@ -74,6 +83,9 @@ func (f *FullNode) Advice() string {
 	var holding string
 	if f.Holder != "" {
 		holding = "The " + f.Holder + holds + f.Holds + ", and may take no more of what is left. "
+	}
+	if f.IsFed {
+		holding += "This request's queue passes messages on to it, as later stages, dead letters or moves, so its sends are rejected too. "
 	}
 	if f.KeysOf != "" {
 		return "The node " + f.Name + " has too little memory for more deduplication keys of the " + f.KeysOf + ", so nothing was stored. " + holding +

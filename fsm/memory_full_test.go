@@ -89,7 +89,7 @@ func TestGrows(t *testing.T) {
 
 // The identity of the full node survives the encoding of a forwarded result.
 func TestAFullNodeIsNamedInForwardedResults(t *testing.T) {
-	want := fsm.FullNode{Name: "n2", On: fsm.OnDisk, Holder: "queue holds", Holds: "2 messages"}
+	want := fsm.FullNode{Name: "n2", On: fsm.OnDisk, Holder: "queue holds", Holds: "2 messages", IsFed: true}
 	r := want.Refusal()
 	got, err := decodeResults(fsm.AppendResult(nil, &r), 1)
 	if err != nil || got[0].FullNode() == nil || *got[0].FullNode() != want {

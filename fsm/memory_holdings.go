@@ -151,9 +151,9 @@ func (m *Machine) recipient(c *Command, nowMs int64) (*queue, bool) {
 	switch {
 	case c.hasOutput(), c.Op == OpAckMany:
 		return m.queues.Get(c.Token.Queue)
-	case c.Op == OpDeadLetter:
+	case c.Op == OpDeadLetter, c.Op == OpWork:
 		if from, ok := m.peek(c.Spool, c.Queue, nowMs); ok {
-			return m.peek(c.Spool, from.settings.DeadLetterQueue, nowMs)
+			return m.peek(c.Spool, from.nextTarget(c.Op, nowMs), nowMs)
 		}
 		return nil, false
 	case c.SendsMessages(), c.Op == OpAckAndSend:
@@ -182,22 +182,38 @@ func (c *Command) SendsMessages() bool {
 	return false
 }
 
-// Outflow estimates what an ack-and-send or a dead-letter move would pass on to its [Machine.Recipients], as a
-// holding of the queue that it leaves. It reports false if that is nothing, as when an ack-and-send is repeated.
+// Outflow estimates what an ack-and-send or a move would pass on to its [Machine.Recipients], as a holding of the
+// queue that it leaves. It reports false if that is nothing, as when an ack-and-send is repeated.
 func (m *Machine) Outflow(nowMs int64, c *Command) (Holding, bool) {
-	from := func(q *queue, messages, dataBytes int64) Holding {
-		return Holding{Holder: Holder{HolderQueue, q.spool, q.name}, Memory: messages * heldMessageBytes, Disk: dataBytes + messages*snapshotItemBytes}
-	}
+	nowMs = max(nowMs, m.nowMs)
 	switch c.Op {
 	case OpAckAndSend:
 		if q, ok := m.queues.Get(c.Token.Queue); ok && q.messages.has(c.Token.Message) {
-			return from(q, 1, int64(c.DataBytes())), true
+			return q.outflow(1, int64(c.DataBytes())), true
 		}
-	case OpDeadLetter:
-		if q, ok := m.peek(c.Spool, c.Queue, max(nowMs, m.nowMs)); ok && q.hasDeadLetters() {
-			messages := min(int64(c.Count), int64(q.failures.Len()+q.exhausted.Len()))
-			return from(q, messages, messages*int64(q.dataBytes)/int64(q.messages.len())), true
+	case OpDeadLetter, OpWork:
+		if q, ok := m.peek(c.Spool, c.Queue, nowMs); ok && q.messages.len() > 0 {
+			messages := int64(min(int(c.Count), q.messages.len(), q.mayMove(c.Op, nowMs)))
+			return q.outflow(messages, messages*int64(q.dataBytes)/int64(q.messages.len())), messages > 0
 		}
 	}
 	return Holding{}, false
+}
+
+func (q *queue) outflow(messages, dataBytes int64) Holding {
+	return Holding{Holder: Holder{HolderQueue, q.spool, q.name}, Memory: messages * heldMessageBytes, Disk: dataBytes + messages*snapshotItemBytes}
+}
+
+// mayMove returns the most messages that an OpDeadLetter or an OpWork can move now.
+func (q *queue) mayMove(op Op, nowMs int64) int {
+	if op == OpDeadLetter {
+		return q.failures.Len() + q.exhausted.Len()
+	}
+	switch i := q.nextJob(nowMs); {
+	case i < 0, q.jobs.all[i].Action != ActionMove:
+		return 0
+	case q.jobs.all[i].PerSecond > 0:
+		return int(q.jobs.all[i].creditAt(nowMs) / messageCredit)
+	}
+	return q.messages.len()
 }

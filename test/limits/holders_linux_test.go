@@ -43,9 +43,9 @@ func TestSmallQueuesWorkBesideLargeOnes(t *testing.T) {
 	binary := serverBinary(t)
 	for _, f := range []filling{
 		{"one fills the memory", "memory", 64, 2048, 1, 1000, 8},
-		{"one fills the disk", "disk", 256, 384, 1, 16, 64 << 10},
+		{"one fills the disk", "disk", 256, 1024, 1, 16, 64 << 10},
 		{"ten fill the memory", "memory", 64, 2048, 10, 1000, 8},
-		{"ten fill the disk", "disk", 256, 384, 10, 16, 64 << 10},
+		{"ten fill the disk", "disk", 256, 1024, 10, 16, 64 << 10},
 	} {
 		t.Run(f.name, func(t *testing.T) {
 			t.Parallel()
@@ -107,10 +107,11 @@ func (n *neighbors) test() {
 	n.checkPeaks()
 }
 
-// checkRetries judges the time in which the cluster was full but had no fault.
+// checkRetries judges the time in which the cluster was full but had no fault. It allows for the moment in which a
+// fast fill overshoots, until a snapshot has freed the log.
 func (n *neighbors) checkRetries(passed, retried int64) {
 	n.t.Logf("before the failover, the small queues passed %d messages with %d retries", passed, retried)
-	if retried > passed/20 {
+	if retried > 10*smallQueues+passed/20 {
 		n.t.Error("the small queues needed too many retries")
 	}
 }

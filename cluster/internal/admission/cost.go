@@ -111,7 +111,7 @@ func (a *Controller) admitWhileFull(i *propose.Item) {
 		bare := *c
 		bare.Reason = "" // The text would grow the state, but the lease must be able to end.
 		i.Replace(&bare)
-	case c.Op == fsm.OpDeadLetter, c.Op == fsm.OpAckAndSend:
+	case c.Op == fsm.OpAckAndSend, c.Op == fsm.OpDeadLetter, c.Op == fsm.OpWork:
 		a.cfg.Capacity.NoteOutflow(c)
 	case receives(c) && c.NoFailedState:
 		if a.cfg.Capacity.FeedsLargeHolder(&fsm.Command{Op: fsm.OpDeadLetter, Spool: c.Spool, Queue: c.Queue}) {
@@ -127,7 +127,7 @@ func (a *Controller) charge(i *propose.Item, cost, costOfRun propose.Cost) *capa
 	if refusal := a.cfg.Capacity.Judge(c, costOfRun); refusal != nil {
 		return refusal
 	}
-	if refusal := a.cfg.Capacity.Lacking(c, a.underWay.Enter(i, cost)); refusal != nil {
+	if refusal := a.cfg.Capacity.Lacking(c, costOfRun, a.underWay.Enter(i, cost)); refusal != nil {
 		i.Refund()
 		return refusal
 	}

@@ -55,20 +55,26 @@ type limits struct {
 // Beyond that point, [Monitor.Judge] decides.
 const minMemoryRoom = 8 << 20
 
-// Lacking returns the refusal of a command that does not fit beside the others that are under way, or nil. The cost
-// is that of all of them, including this one.
-func (c *Monitor) Lacking(cmd *fsm.Command, underWay propose.Cost) *Refusal {
+// Lacking returns the refusal of a command that does not fit beside the others that are under way, or nil. It takes the
+// command's own cost, and that of all of them, including this one.
+func (c *Monitor) Lacking(cmd *fsm.Command, own, underWay propose.Cost) *Refusal {
 	var lack Shortage
-	switch l := c.limits.Load(); {
+	var fitsUnlessFull bool
+	switch l, data := c.limits.Load(), int64(cmd.DataBytes()); {
 	case c.cfg.Disk.spent.Load()+underWay.Disk > l.disk.bytes:
 		lack = Shortage{Resource: DiskSpace, Node: l.disk.member.Node()}
-	case underWay.Memory+int64(cmd.DataBytes()) > l.memory.bytes:
+		fitsUnlessFull = own.Disk < c.cfg.Disk.marginSize()
+	case underWay.Memory+data > l.memory.bytes:
 		lack = Shortage{Resource: Memory, Node: l.memory.member.Node()}
+		fitsUnlessFull = own.Memory+data < minMemoryRoom
 	default:
 		return nil
 	}
 	s := c.shortageOf(lack.Resource)
-	withinShare := s != nil && cmd.Adds() // It has passed [Monitor.Judge].
+	if s == nil { // A retry finds room, or a measurement that says who is the cause.
+		return lack.refusal(fitsUnlessFull)
+	}
+	withinShare := cmd.Adds() // It has passed [Monitor.Judge].
 	return lack.refusal(withinShare && s.mayRecover())
 }
 

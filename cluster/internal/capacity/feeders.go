@@ -1,17 +1,17 @@
 package capacity
 
 import (
-	"maps"
 	"slices"
 	"sync"
 
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// weight is how much of a resource counts against a holder.
-type weight struct {
-	bytes int64
-	cause fsm.Holding // the holder that stores most of them
+// feeders remembers what queues have passed on to large holders while the cluster is full. Their own sends stop before
+// that uses up the margin, so no accepted message has to wait. The zero value is ready for use.
+type feeders struct {
+	mu  sync.Mutex
+	all map[feeder]feed
 }
 
 type feeder struct {
@@ -19,21 +19,18 @@ type feeder struct {
 	holder   fsm.Holder
 }
 
-// feeders remembers what queues have passed on to large holders while the cluster is full. That counts against those
-// queues, so their own sends stop before they use up the margin, and no accepted message has to wait. The zero value is
-// ready for use.
-type feeders struct {
-	mu     sync.Mutex
-	passed map[feeder]weight
+type feed struct {
+	bytes int64
+	into  fsm.Holding // the large holder in which the latest of them end
 }
 
 // FeedsLargeHolder reports whether a command would pass messages on to a holder that may take no more.
 func (c *Monitor) FeedsLargeHolder(cmd *fsm.Command) bool {
 	recipients := c.cfg.Replica.Recipients(cmd)
-	return slices.ContainsFunc(c.Shortages(), func(s Shortage) bool { return s.leadsToLargeHolder(s.heaviest(recipients)) })
+	return slices.ContainsFunc(c.Shortages(), func(s Shortage) bool { return s.largeHolderBehind(recipients) != nil })
 }
 
-// NoteOutflow must be called for each ack-and-send and dead-letter move that a full cluster accepts.
+// NoteOutflow must be called for each ack-and-send and each move that a full cluster accepts.
 func (c *Monitor) NoteOutflow(cmd *fsm.Command) {
 	out, passesOn := c.cfg.Replica.Outflow(cmd)
 	if !passesOn {
@@ -41,65 +38,76 @@ func (c *Monitor) NoteOutflow(cmd *fsm.Command) {
 	}
 	recipients := c.cfg.Replica.Recipients(cmd)
 	for _, s := range c.Shortages() {
-		if to := s.heaviest(recipients); s.leadsToLargeHolder(to) {
-			c.feeders.add(feeder{s.Resource, out.Holder}, weight{s.Resource.Of(&out), to.cause})
+		if large := s.largeHolderBehind(recipients); large != nil {
+			c.feeders.add(feeder{s.Resource, out.Holder}, feed{s.Resource.Of(&out), *large})
 		}
 	}
 }
 
-// leadsToLargeHolder reports whether a holder of the given weight is large, or may take no more because it feeds a large one.
-func (s *Shortage) leadsToLargeHolder(w weight) bool {
-	return s.Resource != KeyMemory && w.bytes >= s.share.limit && s.isLarge(s.Resource.Of(&w.cause))
-}
-
-func (f *feeders) add(from feeder, w weight) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.passed == nil {
-		f.passed = make(map[feeder]weight)
+// largeHolderBehind returns a recipient that is large, or else the result of [Shortage.overfedBy].
+func (s *Shortage) largeHolderBehind(recipients []fsm.Holding) *fsm.Holding {
+	switch largest := s.largestOf(recipients); {
+	case s.Resource == KeyMemory, largest == nil:
+		return nil
+	case s.isLarge(s.Resource.Of(largest)):
+		return largest
 	}
-	w.bytes += f.passed[from].bytes
-	f.passed[from] = w
+	return s.overfedBy(recipients)
 }
 
-// weigh adds what a holder has passed on to what it holds.
-func (f *feeders) weigh(r Resource, h *fsm.Holding) weight {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	own, passed := r.Of(h), f.passed[feeder{r, h.Holder}]
-	if passed.bytes > own {
-		return weight{own + passed.bytes, passed.cause}
-	}
-	return weight{own + passed.bytes, *h}
-}
-
-// causes returns the holders that are fed, with empty holdings.
-func (f *feeders) causes() map[fsm.Holder]fsm.Holding {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	all := make(map[fsm.Holder]fsm.Holding)
-	for _, w := range f.passed {
-		all[w.cause.Holder] = fsm.Holding{}
-	}
-	return all
-}
-
-// update takes new measurements of the causes, and forgets what went to those that are no longer large.
-func (f *feeders) update(s *Shortage, causes map[fsm.Holder]fsm.Holding) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for from, w := range f.passed {
-		if now, measured := causes[w.cause.Holder]; measured {
-			f.passed[from] = weight{w.bytes, now}
+// overfedBy returns a large holder to which one of the queues has passed on more than its share, or nil.
+func (s *Shortage) overfedBy(queues []fsm.Holding) *fsm.Holding {
+	s.feeders.mu.Lock()
+	defer s.feeders.mu.Unlock()
+	for i := range queues {
+		if f := s.feeders.all[feeder{s.Resource, queues[i].Holder}]; f.bytes > s.feedLimit {
+			return &f.into
 		}
 	}
-	maps.DeleteFunc(f.passed, func(from feeder, w weight) bool {
-		return from.resource == s.Resource && !s.isLarge(s.Resource.Of(&w.cause))
-	})
+	return nil
+}
+
+func (f *feeders) add(from feeder, more feed) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.all == nil {
+		f.all = make(map[feeder]feed)
+	}
+	f.all[from] = feed{f.all[from].bytes + more.bytes, more.into}
+}
+
+// targets returns the holders that are fed, with empty holdings.
+func (f *feeders) targets() map[fsm.Holder]fsm.Holding {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	targets := make(map[fsm.Holder]fsm.Holding)
+	for _, fed := range f.all {
+		targets[fed.into.Holder] = fsm.Holding{}
+	}
+	return targets
+}
+
+// update takes new measurements of the targets, and forgets what went to those that are no longer large. It returns what
+// each remaining feeder has passed on, sorted.
+func (f *feeders) update(s *Shortage, targets map[fsm.Holder]fsm.Holding) (sizes []int64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for from, fed := range f.all {
+		switch target, measured := targets[fed.into.Holder]; {
+		case from.resource != s.Resource, !measured:
+		case s.isLarge(s.Resource.Of(&target)):
+			f.all[from] = feed{fed.bytes, target}
+			sizes = append(sizes, fed.bytes)
+		default:
+			delete(f.all, from)
+		}
+	}
+	slices.Sort(sizes)
+	return sizes
 }
 
 func (f *feeders) forgetAll() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.passed = nil
+	f.all = nil
 }

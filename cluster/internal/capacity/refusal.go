@@ -1,8 +1,6 @@
 package capacity
 
 import (
-	"slices"
-
 	"github.com/spoolraft/spoolraft/cluster/internal/propose"
 	"github.com/spoolraft/spoolraft/fsm"
 )
@@ -80,7 +78,11 @@ func (c *Monitor) shortageOf(r Resource) *Shortage {
 func (s *Shortage) judgeAddition(cmd *fsm.Command, recipients []fsm.Holding, cost propose.Cost) *Refusal {
 	adds := s.Resource.in(cost)
 	createsQueueOrSpool := cmd.Op == fsm.OpCreateQueue || cmd.Op == fsm.OpCreateSpool
-	switch {
+	switch fed := s.overfedBy(recipients); {
+	case fed != nil:
+		r := s.refusalFor(fed)
+		r.Full.IsFed = true
+		return r
 	case len(recipients) > 0:
 		return s.judgeHolders(recipients, adds)
 	case createsQueueOrSpool && s.queues+adds < s.share.limit: // All empty queues count as one holder.
@@ -89,17 +91,24 @@ func (s *Shortage) judgeAddition(cmd *fsm.Command, recipients []fsm.Holding, cos
 	return s.refusal(s.transient)
 }
 
-// judgeHolders returns the refusal for the heaviest of the holders, if that may not have the given bytes on top.
+// judgeHolders returns the refusal for the largest of the holders, if that may not have the given bytes on top.
 func (s *Shortage) judgeHolders(holders []fsm.Holding, adds int64) *Refusal {
-	w := s.heaviest(holders)
-	switch wants := w.bytes + adds; {
-	case len(holders) == 0, wants < s.share.limit:
+	h := s.largestOf(holders)
+	if h == nil {
 		return nil
-	case max(wants, s.Resource.Of(&w.cause)) < s.share.small:
+	}
+	switch wants := s.Resource.Of(h) + adds; {
+	case wants < s.share.limit:
+		return nil
+	case wants < s.share.small:
 		return s.refusal(s.mayRecover())
 	}
+	return s.refusalFor(h)
+}
+
+func (s *Shortage) refusalFor(large *fsm.Holding) *Refusal {
 	r := s.refusal(s.transient)
-	r.Full.Holder, r.Full.Holds = w.cause.String(), w.cause.Contents()
+	r.Full.Holder, r.Full.Holds = large.String(), large.Contents()
 	return r
 }
 
@@ -107,23 +116,24 @@ func (s *Shortage) judgeHolders(holders []fsm.Holding, adds int64) *Refusal {
 // backlogs, so they may go further than sends. But what replaces a message can be much larger on disk, and must not use
 // up the margin there.
 func (c *Monitor) judgeExchange(s *Shortage, recipients []fsm.Holding) *Refusal {
-	isLarge := func(h fsm.Holding) bool { return s.isLarge(h.Disk) }
+	largest := s.largestOf(recipients)
+	goesToLarge := largest != nil && s.isLarge(s.Resource.Of(largest))
 	switch {
 	case s.Resource == Memory && c.Critical():
 		return s.refusal(s.transient)
-	case s.Resource == DiskSpace && s.margin.isPastGrading() && slices.ContainsFunc(recipients, isLarge):
-		return s.judgeHolders(recipients, 0)
+	case s.Resource == DiskSpace && s.margin.isPastGrading() && goesToLarge:
+		return s.refusalFor(largest)
 	}
 	return nil
 }
 
-func (s *Shortage) heaviest(holders []fsm.Holding) (heaviest weight) {
+func (s *Shortage) largestOf(holders []fsm.Holding) (largest *fsm.Holding) {
 	for i := range holders {
-		if w := s.feeders.weigh(s.Resource, &holders[i]); i == 0 || w.bytes > heaviest.bytes {
-			heaviest = w
+		if largest == nil || s.Resource.Of(&holders[i]) > s.Resource.Of(largest) {
+			largest = &holders[i]
 		}
 	}
-	return heaviest
+	return largest
 }
 
 // mayRecover reports whether a small holder that finds no room may soon find some. Requests end, and a snapshot frees

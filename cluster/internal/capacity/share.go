@@ -13,6 +13,9 @@ func newMargin(size, left int64) margin { return margin{max(size, 1), min(left, 
 // isPastGrading reports whether the part of the margin is used up in which large holders may still grow.
 func (m margin) isPastGrading() bool { return m.size-m.left > m.size/gradedPart }
 
+// shared returns the part of the margin that is divided equally.
+func (m margin) shared() int64 { return max(m.left, 0) / sharedPart }
+
 // share says how much of a full resource one holder may have. DESIGN.md gives the reasons.
 type share struct {
 	limit int64
@@ -40,7 +43,7 @@ func shareOf(m margin, sizes []int64) share {
 	graded := int64(float64(largest/2) * (1 - gradedPart*used))
 	minor := min(total/minorPart, largest/4)
 	gradedMinor := int64(float64(minor) * (1 - used/minorEnd))
-	equal := equalShare(max(m.left, 0)/sharedPart, sizes)
+	equal := equalShare(m.shared(), sizes)
 	return share{limit: max(graded, gradedMinor, equal), small: max(minor, equalShare(m.size/smallPart, sizes))}
 }
 

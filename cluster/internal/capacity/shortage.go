@@ -46,6 +46,8 @@ type Shortage struct {
 	margin  margin
 	share   share
 	feeders *feeders
+	// feedLimit is how much a queue may pass on to large holders.
+	feedLimit int64
 	// queues is what the queues would take if they were empty.
 	queues int64
 	// transient says that the receipts take more than any holder, so that the shortage passes by itself.
@@ -112,7 +114,7 @@ func (c *Monitor) Shortages() []Shortage {
 // measure completes a shortage that has its margin, and returns the number of holders.
 func (c *Monitor) measure(s *Shortage) int {
 	var sizes []int64
-	fed := c.feeders.causes()
+	fed := c.feeders.targets()
 	overhead := c.cfg.Replica.Holdings(func(h fsm.Holding) {
 		if _, isFed := fed[h.Holder]; isFed {
 			fed[h.Holder] = h
@@ -124,7 +126,7 @@ func (c *Monitor) measure(s *Shortage) int {
 	})
 	s.share = shareOf(s.margin, sizes)
 	s.feeders = &c.feeders
-	s.feeders.update(s, fed)
+	s.feedLimit = equalShare(s.margin.shared(), s.feeders.update(s, fed))
 	var largest int64
 	if len(sizes) > 0 {
 		largest = sizes[len(sizes)-1]

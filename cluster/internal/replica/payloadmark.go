@@ -32,6 +32,9 @@ func (m PayloadMark) SnapshotBytes(earlier PayloadMark, size, grown int64) int64
 	return max(bytes, m.inMemory+m.copies)
 }
 
+// InMemory returns the size of the payloads that a snapshot at m would write.
+func (m PayloadMark) InMemory() int64 { return m.inMemory }
+
 // ShrunkSince estimates how much smaller a snapshot at m would be than one at earlier.
 func (m PayloadMark) ShrunkSince(earlier PayloadMark) int64 {
 	return earlier.inMemory + earlier.copies - m.inMemory - m.copies

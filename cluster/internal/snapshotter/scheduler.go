@@ -181,9 +181,10 @@ func (s *Scheduler) Measure() Growth {
 	// Reserve disk space for the next snapshot and for one compaction step, which copies the live payloads out
 	// of mostly unused files. Every step is followed by a snapshot, so many small steps would be expensive.
 	// Therefore allow for a step of half the last snapshot's size, or half the size of the payloads on disk if
-	// that is less. The cost of the snapshots then stays proportional to the bytes copied.
+	// that is less. The cost of the snapshots then stays proportional to the bytes copied. The payloads in memory count
+	// already, or the reserve would grow with the snapshot that a low disk causes, and leave small queues no room.
 	payloads := s.cfg.Replica.PayloadMark()
-	s.cfg.Disk.Expect(payloads.SnapshotBytes(s.last.payloads, s.last.size, grown), min(s.last.size, placed)/2)
+	s.cfg.Disk.Expect(payloads.SnapshotBytes(s.last.payloads, s.last.size, grown), min(max(s.last.size, payloads.InMemory()), placed)/2)
 	if begun := time.Now(); begun.After(s.nextSurvey) {
 		s.waste = s.cfg.Compactor.Survey(s.cfg.Replica.Shared(), s.cfg.Disk.CompactionStep())
 		s.nextSurvey = time.Now().Add(surveyPauseFactor * time.Since(begun))

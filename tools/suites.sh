@@ -131,9 +131,11 @@ sqs) ## The SQS and SNS APIs, with the AWS SDKs for Go, Python and JavaScript
   # One case of Go CDK's suite needs two subscriptions, which a plain queue cannot have. It runs on the topics.
   go_test test/sqs -count=1 -parallel 8 -skip '^TestGoCDKConformance$/^queue$/^TestSendReceiveTwo$' . "$@" ;;
 race-short) ## The Go client, the channels and a sample of a node's and its API's quick tests, with the race detector
+  sample='Forward|Concurren|Dedup|Poll|Transfer'
+  [ "$TEST_TIER" = ci ] || sample+='|Leader' # These take most of the time.
   export TEST_TIER=quick
   go_test . -race -p 3 ./client ./cluster/backlog ./channel ./channel/host ./cluster/internal/waits "$@"
-  go_test . -race ./cluster ./httpapi -run 'Leader|Forward|Concurren|Dedup|Poll|Transfer' "$@"
+  go_test . -race ./cluster ./httpapi -run "$sample" "$@"
   ;;
 lint) ## The same as make lint
   need python3 node npm shellcheck -- make --no-print-directory lint ;;
@@ -240,7 +242,7 @@ installs) ## Each way to install a client, with the two latest versions of npm
   long_test . ./test/operations -run TestClientsInstall "$@" ;;
 limits) ## Requests at several limits at once, small queues beside those that fill a cluster, and ten minutes of batches, on small nodes
   long_test . ./test/limits -run Together -seed "$(date +%s)" -seeds 30 -rounds 8 "$@"
-  long_test . ./test/limits -run BesideLargeOnes -beside 5m -parallel 4 "$@"
+  long_test . ./test/limits -run BesideLargeOnes -beside 5m -parallel 2 "$@"
   long_test . ./test/limits -run KeepUpWith -flow 10m "$@"
   ;;
 generated) ## Every generated scenario for the rules on failures

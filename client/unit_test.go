@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -155,4 +156,16 @@ func TestTheIDsOfABinaryDelivery(t *testing.T) {
 	if id, err := older[0].StableID(); err != ErrNoStableID {
 		t.Errorf("without a stable id, StableID returns %q and %v", id, err)
 	}
+}
+
+func TestAnUnreadableResultDelaysNoOtherCaller(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for otherEnded, want := range map[bool]time.Duration{true: 0, false: errorPause} {
+			unreadable, began := &awaited{err: &Error{Kind: ResultUnreadable}, ended: true}, time.Now()
+			retryUnreadable(t.Context(), []*awaited{unreadable, {ended: otherEnded}})
+			if paused := time.Since(began); paused != want || unreadable.ended { // This is virtual time.
+				t.Errorf("beside a message with ended=%t, it paused for %v and left %+v", otherEnded, paused, unreadable)
+			}
+		}
+	})
 }

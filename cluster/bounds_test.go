@@ -6,9 +6,11 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/spoolraft/spoolraft/cluster/internal/propose"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/test/support/await"
 	"github.com/spoolraft/spoolraft/test/support/filler"
@@ -67,7 +69,7 @@ func TestALargeOrderedBatchOnSlowLinks(t *testing.T) {
 }
 
 // The requests arrive at the same moment, so no measurement shows any of them. Only the followers are short
-// of room.
+// of room. Nobody is known as the cause yet, so the requests that do not fit must be retried.
 func TestRequestsAreChargedBeforeTheyAreProposed(t *testing.T) {
 	long(t)
 	t.Parallel()
@@ -82,7 +84,9 @@ func TestRequestsAreChargedBeforeTheyAreProposed(t *testing.T) {
 			n := c.leader()
 			makeQueue(t, n, "q")
 			request, fit := fsm.Command{Op: fsm.OpSend, Spool: fsm.DefaultSpool, Queue: "q", Payload: filler.Text(1_000_000)}, 3
+			retry := propose.ErrDiskFull
 			if on == fsm.OnMemory {
+				retry = propose.ErrCritical
 				u.set("b", 44)
 				mustDo(t, n, fsm.Command{Op: fsm.OpCreateTopic, Topic: "t"})
 				for i := range fsm.MaxSubscriptions {
@@ -92,17 +96,21 @@ func TestRequestsAreChargedBeforeTheyAreProposed(t *testing.T) {
 				request, fit = fsm.SendInOrder(slices.Repeat([]fsm.Command{{Op: fsm.OpSend, Spool: fsm.DefaultSpool, Topic: "t"}}, 80)), 11
 			}
 			time.Sleep(2 * time.Second) // The members report their resources.
-			results := make([]fsm.Result, 16)
+			var accepted atomic.Int32
 			var sending sync.WaitGroup
-			for i := range results {
-				sending.Go(func() { results[i] = mustDo(t, n, request) })
+			for range 16 {
+				sending.Go(func() {
+					switch r, err := n.Do(within(t), new(request)); {
+					case err == nil && r.Code == fsm.CodeOK:
+						accepted.Add(1)
+					case err != retry:
+						t.Errorf("a request got the code %d, %v", r.Code, err)
+					}
+				})
 			}
 			sending.Wait()
-			refused := func(r fsm.Result) bool {
-				return r.FullNode() != nil && r.FullNode().On == on && r.FullNode().Name != "a"
-			}
-			if accepted := len(slices.DeleteFunc(results, refused)); accepted != fit {
-				t.Errorf("%d requests were accepted, want %d", accepted, fit)
+			if got := int(accepted.Load()); got != fit {
+				t.Errorf("%d requests were accepted, want %d", got, fit)
 			}
 		})
 	}

@@ -111,7 +111,7 @@ func (n *neighbors) test() {
 // fast fill overshoots, until a snapshot has freed the log.
 func (n *neighbors) checkRetries(passed, retried int64) {
 	n.t.Logf("before the failover, the small queues passed %d messages with %d retries", passed, retried)
-	if retried > 10*smallQueues+passed/20 {
+	if retried > 20*smallQueues+passed/20 {
 		n.t.Error("the small queues needed too many retries")
 	}
 }

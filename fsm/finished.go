@@ -249,6 +249,7 @@ var stagesOfEndings = [...]Stage{
 // keepFinished gives a row to a message that is about to be removed.
 func (q *queue) keepFinished(number uint64, x *message, d departure) {
 	q.tell(number)
+	q.archive.outputs.noteDeparture(number)
 	if d.purged {
 		q.archive.outputs.remove(number)
 		return
@@ -297,7 +298,9 @@ func (m *Machine) noteRedrive(sp *spool, o *Origin, letter Finished, next Messag
 
 // purgesFinished reports whether the job is a running purge of all that a tenant has, including its finished messages.
 func (j *Job) purgesFinished() bool {
-	return j.purges() && j.Tenant != "" && j.State == AnyState && !j.ByReason.isSet()
+	hasTenant := j.Tenant != ""
+	selectsAll := j.State == AnyState && !j.ByReason.isSet()
+	return j.purges() && hasTenant && selectsAll
 }
 
 // purgeFinished removes at most n rows for the purge j, and reports whether more may remain.

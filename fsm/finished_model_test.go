@@ -16,7 +16,7 @@ func (a *author) resultCommand(t *rapid.T) fsm.Command {
 	c := fsm.Command{Spool: fsm.DefaultSpool, Queue: oneOf(t, "queue", "a", "a", "a", "b", "c:1")}
 	output := oneOf(t, "output", "", "x", repetitive) + strconv.Itoa(rapid.IntRange(0, 99).Draw(t, "serial"))[1:]
 	switch oneOf(t, "kind", "send", "receive", "result", "send", "receive", "result", "ack", "report", "report", "stage", "fail", "dead letter",
-		"redrive", "purge", "work", "work", "setting", "quota", "other", "other") {
+		"redrive", "purge", "purge the queue", "work", "work", "setting", "quota", "other", "other") {
 	case "send":
 		c = aSend(t, c)
 		c.Envelope = envelope(oneOf(t, "group", "", "", "g"), nil)
@@ -52,6 +52,8 @@ func (a *author) resultCommand(t *rapid.T) fsm.Command {
 			first := rapid.Uint64Range(1, 5).Draw(t, "first")
 			c.Range = fsm.IDRange{Queue: 1, First: first, Last: first + oneOf[uint64](t, "length", 0, 2)}
 		}
+	case "purge the queue":
+		c.Op = fsm.OpPurge
 	case "work":
 		c.Op, c.Queue, c.Count = fsm.OpWork, oneOf(t, "worked", "a", "b"), oneOf[uint32](t, "count", 1, 1_000)
 	case "setting":

@@ -7,6 +7,7 @@ import "github.com/spoolraft/spoolraft/fsm/internal/table"
 type outputs struct {
 	pool      pool                             // by output number, with the message's number in the column poolOwner
 	numbers   table.Table[[4]uint64, struct{}] // a message's number, and that of its output
+	ofStored  table.Table[[2]uint64, struct{}] // the numbers of the messages in numbers that are still in the queue
 	dataBytes uint64
 	content   uint64 // the sum of the outputs' digests
 }
@@ -23,7 +24,7 @@ func newOutputs() outputs { return outputs{pool: pool{payloads: newPayloadStore(
 
 // fork returns a copy that can change while o stays as it is.
 func (o *outputs) fork(epoch uint64) outputs {
-	return outputs{pool{o.pool.payloads.fork(epoch), o.pool.rows.Fork(epoch)}, o.numbers.Fork(epoch), o.dataBytes, o.content}
+	return outputs{pool{o.pool.payloads.fork(epoch), o.pool.rows.Fork(epoch)}, o.numbers.Fork(epoch), o.ofStored.Fork(epoch), o.dataBytes, o.content}
 }
 
 func outputDigest(r *poolRow) uint64 {
@@ -40,8 +41,12 @@ func (o *outputs) find(message uint64) (number uint64, x payloadLayout, ok bool)
 	return r[1], x, ok
 }
 
-// add stores an output for a message that has none. Its number must be the highest so far.
-func (o *outputs) add(number, message uint64, atMs int64, x payloadLayout, text string, placed *Placed) {
+// addOutput stores an output for a message that has none. Its number must be the highest so far.
+func (q *queue) addOutput(number, message uint64, atMs int64, x payloadLayout, text string, placed *Placed) {
+	o := &q.archive.outputs
+	if q.messages.has(message) {
+		o.ofStored.Set(&[2]uint64{message}, struct{}{})
+	}
 	r := newPoolRow(number, x, atMs)
 	r[poolOwner] = message
 	o.pool.rows.Set(&r, struct{}{})
@@ -60,8 +65,21 @@ func (o *outputs) remove(message uint64) {
 	r, _ := o.pool.row(number)
 	o.pool.remove(&r)
 	o.numbers.Remove(table.Key{First: message})
+	o.noteDeparture(message)
 	o.dataBytes -= uint64(x.size())
 	o.content -= outputDigest(&r)
+}
+
+// noteDeparture says that a message leaves the queue, so its output is no longer a stored message's progress.
+func (o *outputs) noteDeparture(message uint64) { o.ofStored.Remove(table.Key{First: message}) }
+
+// dropProgress removes the progress of at most limit stored messages, and reports whether none is left.
+func (o *outputs) dropProgress(limit int) bool {
+	for range min(limit, o.ofStored.Len()) {
+		first, _ := o.ofStored.MinKey()
+		o.remove(first.First)
+	}
+	return o.ofStored.Len() == 0
 }
 
 // hasOutput reports whether the command's payload is a result or a progress report.
@@ -73,7 +91,7 @@ func (c *Command) hasOutput() bool {
 func (m *Machine) setOutput(q *queue, message uint64, text string) {
 	q.outputCount++
 	q.archive.outputs.remove(message)
-	q.archive.outputs.add(q.outputCount, message, m.nowMs, payloadLayout{bytes: uint32(len(text)), sum: m.checksum.of(text)}, text, nil)
+	q.addOutput(q.outputCount, message, m.nowMs, payloadLayout{bytes: uint32(len(text)), sum: m.checksum.of(text)}, text, nil)
 }
 
 // outputGrows reports whether a command's output is larger than what the command frees.

@@ -62,6 +62,30 @@ func TestAStatusIsFoundByEachKindOfReference(t *testing.T) {
 	}
 }
 
+func TestAPurgeOfTheQueueLeavesResultsAndRemovesAnyAmountOfProgress(t *testing.T) {
+	const reporting = 10_001
+	r := newResultRig(t)
+	finished := r.ok(send("q", "first"))
+	r.ok(ackWith(r.ok(recv("q")), "31 rows"))
+	for range reporting {
+		r.ok(send("q", "x"))
+		report := withLease(fsm.OpReport, r.ok(recv("q")))
+		report.Payload = "50%"
+		r.ok(report)
+	}
+	purge := fsm.Command{Op: fsm.OpPurge, Queue: "q"}
+	if first := r.do(purge); first.Code != fsm.CodeCatchingUp {
+		t.Fatalf("the first attempt got the code %d", first.Code)
+	}
+	r.ok(purge)
+	if s := r.m.Status(fsm.DefaultSpool, fsm.Ref{ID: finished.ID}); s.Stage != fsm.StageSucceeded || s.Output != "31 rows" {
+		t.Errorf("the finished message has the status %s", show(s))
+	}
+	if got := r.stats("q"); got.Total != 0 || got.Finished != 1 || got.OutputBytes != uint64(len("31 rows")) {
+		t.Errorf("the queue has %s", show(got))
+	}
+}
+
 func TestAJobThatBeganBeforeTheSettingNeverSeemsToHaveNoResult(t *testing.T) {
 	r := newRig(t)
 	r.ok(fsm.AdoptRules(fsm.LastVersion, false))

@@ -135,7 +135,7 @@ func (m *Machine) newQueue(number uint64, spool, name string, createdAtMs int64)
 	return q
 }
 
-// clearMessages leaves the queue without messages, in constant time.
+// clearMessages leaves the queue without messages, in constant time. None of them may have progress.
 func (q *queue) clearMessages() {
 	q.messages, q.payloads = newMessageStore(q.epoch), newPayloadStore(q.epoch)
 	q.leases, q.late, q.pending = newTimeline(q.epoch), newTimeline(q.epoch), newTimeline(q.epoch)
@@ -147,10 +147,6 @@ func (q *queue) clearMessages() {
 	q.sheltered, q.restart = newTimeline(q.epoch), Restart{}
 	q.ranked, q.prioritized = newRanking(q.epoch), 0
 	q.dataBytes, q.content, q.lateCount, q.spared = 0, 0, 0, 0
-	if q.keepsResults() {
-		q.archive = newArchive(q.epoch, q.archive.retentionMs, q.archive.sinceMs)
-		q.tellAll()
-	}
 }
 
 func (q *queue) clearKeys() { q.claims, q.invocations = newDedupClaims(), newInvocations() }

@@ -76,6 +76,6 @@ func (b *Builder) AddOutput(r OutputRecord) error {
 	if !isNew || !hasMessage || !r.Text.fits() || r.Text.Saved > 0 || r.Text.CreatedAtMs > b.m.nowMs {
 		return fmt.Errorf("output %d of queue %d is invalid or out of order", r.Text.Number, q.number)
 	}
-	all.add(r.Text.Number, r.Message, r.Text.CreatedAtMs, b.storedOf(&r.Text), r.Text.Payload, r.Text.Placed)
+	q.addOutput(r.Text.Number, r.Message, r.Text.CreatedAtMs, b.storedOf(&r.Text), r.Text.Payload, r.Text.Placed)
 	return nil
 }

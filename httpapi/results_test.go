@@ -133,6 +133,18 @@ func TestAWaitResumesAtTheLatestStage(t *testing.T) {
 	}
 }
 
+func TestATenantsNextStageInAGroupMustNameATenant(t *testing.T) {
+	s, _ := newDeliveryServer(t, `{"resultRetentionSeconds":60}`)
+	sendOne(t, s, headerTenant, "acme")
+	next := []string{headerLease, nextLease(t, s), headerQueue, "orders", headerGroup, "printer"}
+	refused := do(s, "POST", spoolURL+"/ack-and-send", "next", next...)
+	wantStatus(t, refused, 400)
+	if !strings.Contains(refused.Body.String(), "must name a tenant") {
+		t.Errorf("got %s", refused.Body)
+	}
+	wantStatus(t, do(s, "POST", spoolURL+"/ack-and-send", "next", append(next, headerTenant, "acme")...), 201)
+}
+
 func TestAWaitEndsWithTheFirstOrTheLastOfItsMessages(t *testing.T) {
 	s, b := newDeliveryServer(t, keepsResults)
 	items := []string{byID(sendOne(t, s)), byID(sendOne(t, s))}

@@ -420,7 +420,6 @@ func (m *Model) purge(c *fsm.Command) fsm.Result {
 		m.forgetCopyAcks()
 	}
 	q.messages, q.claims = nil, nil
-	q.kept = nil
 	return fsm.Result{}
 }
 

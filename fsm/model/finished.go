@@ -115,7 +115,9 @@ func (m *Model) linkRedrive(msg *message, to fsm.MessageID) {
 
 // purgeKept removes at most count finished messages for a job that has handled all others, and reports whether it is finished.
 func (q *queue) purgeKept(j *fsm.Job, count int) (all bool) {
-	if j.Action != fsm.ActionDiscard || j.Tenant == "" || j.State != fsm.AnyState || j.ByReason != (fsm.ReasonFilter{}) {
+	purgesATenant := j.Action == fsm.ActionDiscard && j.Tenant != ""
+	hasFilter := j.State != fsm.AnyState || j.ByReason != (fsm.ReasonFilter{})
+	if !purgesATenant || hasFilter {
 		return true
 	}
 	byNumber := slices.SortedFunc(slices.Values(q.kept), func(a, b kept) int { return cmp.Compare(a.Number, b.Number) })

@@ -151,6 +151,15 @@ var recentBacklogs = map[string]func(*backlog, int){
 		}
 		return c
 	}),
+	"messages with progress": func(b *backlog, n int) {
+		b.apply(keepResults(100 * hour))
+		b.repeat(n, plain)
+		for range n / batch {
+			for _, lease := range b.receive(batch) {
+				b.apply(fsm.Command{Op: fsm.OpReport, Token: lease, Payload: "p"})
+			}
+		}
+	},
 	"leased messages with priorities": settling(0, prioritized(plain)),
 	"groups with priorities":          sending(prioritized(func(name string) fsm.Command { return send(name, "") })),
 	"delayed messages with priorities": sending(prioritized(func(name string) fsm.Command {

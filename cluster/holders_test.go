@@ -236,12 +236,15 @@ func testFeeder(t *testing.T, h holders, feed func(*testing.T, *Node)) {
 }
 
 func TestManyFeedersShareOnePartOfTheMargin(t *testing.T) {
-	withResource(t, fsm.OnMemory, func(t *testing.T, h holders, _ string) {
+	forEachResource(t, func(t *testing.T, h holders, on string) {
 		const feeders = 20
 		for i := range feeders {
 			makeQueue(t, h.Node, fmt.Sprint("feeder", i))
 		}
-		for refused := 0; refused < feeders; {
+		for round, refused := 0, 0; refused < feeders; round++ {
+			if round == 1000 {
+				t.Fatal("some feeders were never refused")
+			}
 			h.fill(60)
 			refused = 0
 			for i := range feeders {
@@ -250,19 +253,44 @@ func TestManyFeedersShareOnePartOfTheMargin(t *testing.T) {
 					refused++
 					continue
 				}
-				mustDo(t, h.Node, leaseFrom(t, h.Node, send.Queue, fsm.Command{Op: fsm.OpAckAndSend, Queue: "large"}))
+				next := fsm.Command{Op: fsm.OpAckAndSend, Queue: "large"}
+				mustDo(t, h.Node, leaseFrom(t, h.Node, send.Queue, next))
 			}
 		}
-		const quarterOfWhatIsLeft = holderMiB << 20 * 15 / 100 * 40 / 100 / 4
-		if passed := stats(t, h.Node, "large").Total - largeBacklog; passed*72 > quarterOfWhatIsLeft || passed < feeders {
+		margin, each := uint64(holderMiB<<20*15/100), uint64(72)
+		if on == fsm.OnDisk {
+			margin, each = holderMiB<<20/2, 40
+		}
+		quarterOfWhatIsLeft := margin * 40 / 100 / 4
+		if passed := stats(t, h.Node, "large").Total - largeBacklog; passed*each > quarterOfWhatIsLeft || passed < feeders {
 			t.Errorf("the feeders passed on %d messages", passed)
+		}
+	})
+}
+
+func TestAQueueThatHasFedLittleIsOnlyDelayedAtTheCeiling(t *testing.T) {
+	forEachResource(t, func(t *testing.T, h holders, _ string) {
+		sendCopies(t, h.Node, plainSend("small"), 1)
+		h.fill(50)
+		mustDo(t, h.Node, leaseFrom(t, h.Node, "small", fsm.Command{Op: fsm.OpAckAndSend, Queue: "large"}))
+		h.fill(100)
+		if r, err := h.Do(within(t), new(plainSend("small"))); err != propose.ErrCritical && err != propose.ErrDiskFull {
+			t.Errorf("a send got the code %d, %v", r.Code, err)
 		}
 	})
 }
 
 func TestALargeQueueOnAFullDiskTakesNoLargerNextStage(t *testing.T) {
 	forEachResource(t, func(t *testing.T, h holders, on string) {
+		h.fill(10)
+		early := leaseFrom(t, h.Node, "large", fsm.Command{Op: fsm.OpAckAndSend, Queue: "large", Payload: filler.Text(1000), Repeatable: true})
+		if r := mustDo(t, h.Node, early); r.Code != fsm.CodeOK {
+			t.Errorf("with most of the margin left, a larger next stage got the code %d", r.Code)
+		}
 		h.fill(70)
+		if r := mustDo(t, h.Node, early); r.Code != fsm.CodeDuplicate {
+			t.Errorf("the repeat of that ack-and-send got the code %d", r.Code)
+		}
 		for _, size := range []int{100, 1000} {
 			next := leaseFrom(t, h.Node, "large", fsm.Command{Op: fsm.OpAckAndSend, Queue: "large", Payload: filler.Text(size)})
 			r := mustDo(t, h.Node, next)

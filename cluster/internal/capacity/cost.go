@@ -42,13 +42,26 @@ func (r room) least(other room) room {
 
 // limits holds what the cluster has room for, according to the last measurements.
 type limits struct {
-	disk   room // the value that [Disk.spent] may reach
+	disk   diskRoom
 	memory room // for the commands under way
 	keys   room // for all deduplication keys
 
-	diskCeiling  int64          // like disk, for [Disk.untilCeiling]
 	memoryMargin margin         // of the member with the least memory left
 	full         []fsm.FullNode // at most one for the memory, and then at most one for the disk
+}
+
+// diskRoom is the result of [Disk.room] for one member.
+type diskRoom struct {
+	room
+	margin margin
+	spent  int64 // the value of [Disk.spent] at the measurement
+}
+
+var unlimitedDisk = diskRoom{room: unlimited, margin: margin{unlimited.bytes, unlimited.bytes}}
+
+// marginAt returns the margin once [Disk.spent] has reached the given value.
+func (r diskRoom) marginAt(spent int64) margin {
+	return newMargin(r.margin.size, r.margin.left-(spent-r.spent))
 }
 
 // minMemoryRoom is the room for commands under way that even the smallest node has when it becomes full.
@@ -59,28 +72,28 @@ const minMemoryRoom = 8 << 20
 // command's own cost, and that of all of them, including this one.
 func (c *Monitor) Lacking(cmd *fsm.Command, own, underWay propose.Cost) *Refusal {
 	var lack Shortage
-	var fitsUnlessFull bool
+	var fitsAlone bool
 	switch l, data := c.limits.Load(), int64(cmd.DataBytes()); {
-	case c.cfg.Disk.spent.Load()+underWay.Disk > l.disk.bytes:
+	case c.cfg.Disk.spent.Load()-l.disk.spent+underWay.Disk > l.disk.bytes:
 		lack = Shortage{Resource: DiskSpace, Node: l.disk.member.Node()}
-		fitsUnlessFull = own.Disk < c.cfg.Disk.marginSize()
+		fitsAlone = own.Disk <= l.disk.bytes
 	case underWay.Memory+data > l.memory.bytes:
 		lack = Shortage{Resource: Memory, Node: l.memory.member.Node()}
-		fitsUnlessFull = own.Memory+data < minMemoryRoom
+		fitsAlone = own.Memory+data <= l.memory.bytes
 	default:
 		return nil
 	}
 	s := c.shortageOf(lack.Resource)
 	if s == nil { // A retry finds room, or a measurement that says who is the cause.
-		return lack.refusal(fitsUnlessFull)
+		return lack.refusal(fitsAlone)
 	}
 	withinShare := cmd.Adds() // It has passed [Monitor.Judge].
 	return lack.refusal(withinShare && s.mayRecover())
 }
 
 func (c *Monitor) measureLimits() *limits {
-	l := &limits{disk: c.diskLimit(c.cfg.Disk.room), memory: unlimited, keys: unlimited, full: c.fullNodes()}
-	l.diskCeiling = c.diskLimit(c.cfg.Disk.untilCeiling).bytes
+	l := &limits{disk: c.quorumsDisk(), memory: unlimited, keys: unlimited}
+	l.full = c.fullNodes(l.disk)
 	leastLeft := unlimited.bytes
 	count := func(id member.ID, used, limit int64) {
 		if limit > 0 {
@@ -105,22 +118,22 @@ func (c *Monitor) measureLimits() *limits {
 	return l
 }
 
-// diskLimit returns the limit of the fullest disk in the quorum that has the most room.
-func (c *Monitor) diskLimit(roomOf func(free, size uint64) int64) room {
+// quorumsDisk returns the fullest disk in the quorum that has the most room.
+func (c *Monitor) quorumsDisk() diskRoom {
 	d, voters := c.cfg.Disk, c.cfg.Raft.PeerVoters()
-	measured := d.measured.Load()
-	limit := func(id member.ID, free, size uint64) room {
+	spent := d.measured.Load()
+	roomOn := func(id member.ID, free, size uint64) diskRoom {
 		if free == 0 && size == 0 { // The disk could not be measured.
-			return unlimited
+			return unlimitedDisk
 		}
-		return room{id, measured + roomOf(free, size)}
+		return diskRoom{room{id, d.room(free, size)}, d.margin(free, size), spent}
 	}
-	rooms := []room{limit(c.cfg.Raft.Self(), d.freeBytes.Load(), d.sizeBytes.Load())}
+	rooms := []diskRoom{roomOn(c.cfg.Raft.Self(), d.freeBytes.Load(), d.sizeBytes.Load())}
 	for _, id := range voters {
 		if v, up := c.cfg.Mesh.View(id); up {
-			rooms = append(rooms, limit(id, v.DiskFree, v.Disk))
+			rooms = append(rooms, roomOn(id, v.DiskFree, v.Disk))
 		}
 	}
-	slices.SortStableFunc(rooms, func(a, b room) int { return cmp.Compare(b.bytes, a.bytes) })
+	slices.SortStableFunc(rooms, func(a, b diskRoom) int { return cmp.Compare(b.bytes, a.bytes) })
 	return rooms[min((len(voters)+1)/2, len(rooms)-1)]
 }

@@ -130,10 +130,9 @@ func (d *Disk) untilCeiling(free, size uint64) int64 {
 	return min(d.room(free, size), int64(free)-int64(d.cfg.MinFreeBytes))
 }
 
-// marginSize returns [Disk.untilCeiling] for this node's disk at the moment when it becomes low.
-func (d *Disk) marginSize() int64 {
-	size := d.sizeBytes.Load()
-	return d.untilCeiling(d.kept(size), size)
+// margin returns the margin of a member's disk. It begins where that disk becomes low.
+func (d *Disk) margin(free, size uint64) margin {
+	return newMargin(d.untilCeiling(d.kept(size), size), d.untilCeiling(free, size))
 }
 
 // spend records the cost of applied commands. It asks for a check once they may have used a quarter of the

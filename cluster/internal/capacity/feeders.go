@@ -8,7 +8,7 @@ import (
 )
 
 // feeders remembers what queues have passed on to large holders while the cluster is full. Their own sends stop before
-// that uses up the margin, so no accepted message has to wait. The zero value is ready for use.
+// that uses up the margin, so that their moves can go on. The zero value is ready for use.
 type feeders struct {
 	mu  sync.Mutex
 	all map[feeder]feed

@@ -1,6 +1,7 @@
 package capacity
 
 import (
+	"cmp"
 	"log/slog"
 	"slices"
 	"sync"
@@ -52,7 +53,7 @@ type Monitor struct {
 // NewMonitor returns a monitor that reports no shortage until its first update.
 func NewMonitor(cfg Config) *Monitor {
 	c := &Monitor{cfg: cfg}
-	c.limits.Store(&limits{disk: unlimited, memory: unlimited, keys: unlimited})
+	c.limits.Store(&limits{disk: unlimitedDisk, memory: unlimited, keys: unlimited})
 	return c
 }
 
@@ -151,8 +152,8 @@ func (c *Monitor) isCritical(except int64) bool {
 	})
 }
 
-func (c *Monitor) fullNodes() (all []fsm.FullNode) {
-	for _, full := range [...]*fsm.FullNode{c.fullMemory(), c.fullDisk()} {
+func (c *Monitor) fullNodes(disk diskRoom) (all []fsm.FullNode) {
+	for _, full := range [...]*fsm.FullNode{c.fullMemory(), cmp.Or(c.fullDisk(), c.usedUp(disk))} {
 		if full != nil {
 			all = append(all, *full)
 		}
@@ -206,6 +207,15 @@ func (c *Monitor) fullDisk() (full *fsm.FullNode) {
 		return nil
 	}
 	return full
+}
+
+// usedUp returns the member for whose disk this leader accepts nothing, or nil. That member may not call itself low,
+// because its own reserve can be smaller than the one that the leader calculates.
+func (c *Monitor) usedUp(disk diskRoom) *fsm.FullNode {
+	if disk.bytes > 0 || !c.cfg.Raft.IsLeader() {
+		return nil
+	}
+	return &fsm.FullNode{Name: disk.member.Node(), On: fsm.OnDisk}
 }
 
 // OldBytes returns the space that old data takes on a full node, or 0 if the node does not lack disk space.

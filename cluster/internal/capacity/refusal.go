@@ -1,6 +1,8 @@
 package capacity
 
 import (
+	"cmp"
+
 	"github.com/spoolraft/spoolraft/cluster/internal/propose"
 	"github.com/spoolraft/spoolraft/fsm"
 )
@@ -78,13 +80,9 @@ func (c *Monitor) shortageOf(r Resource) *Shortage {
 func (s *Shortage) judgeAddition(cmd *fsm.Command, recipients []fsm.Holding, cost propose.Cost) *Refusal {
 	adds := s.Resource.in(cost)
 	createsQueueOrSpool := cmd.Op == fsm.OpCreateQueue || cmd.Op == fsm.OpCreateSpool
-	switch fed := s.overfedBy(recipients); {
-	case fed != nil:
-		r := s.refusalFor(fed)
-		r.Full.IsFed = true
-		return r
+	switch {
 	case len(recipients) > 0:
-		return s.judgeHolders(recipients, adds)
+		return cmp.Or(s.judgeHolders(recipients, adds), s.judgeFeeders(recipients))
 	case createsQueueOrSpool && s.queues+adds < s.share.limit: // All empty queues count as one holder.
 		return nil
 	}
@@ -104,6 +102,17 @@ func (s *Shortage) judgeHolders(holders []fsm.Holding, adds int64) *Refusal {
 		return s.refusal(s.mayRecover())
 	}
 	return s.refusalFor(h)
+}
+
+// judgeFeeders returns the refusal for a queue that has passed on more than its share to a large holder, or nil.
+func (s *Shortage) judgeFeeders(queues []fsm.Holding) *Refusal {
+	large := s.overfedBy(queues)
+	if large == nil {
+		return nil
+	}
+	r := s.refusalFor(large)
+	r.Full.IsFed = true
+	return r
 }
 
 func (s *Shortage) refusalFor(large *fsm.Holding) *Refusal {

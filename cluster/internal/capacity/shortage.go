@@ -96,7 +96,7 @@ func (c *Monitor) Shortages() []Shortage {
 	for _, full := range l.full {
 		m := l.memoryMargin
 		if full.On == fsm.OnDisk {
-			m = newMargin(c.cfg.Disk.marginSize(), l.diskCeiling-spent)
+			m = l.disk.marginAt(spent)
 		}
 		all = append(all, Shortage{Resource: Resource(full.On), Node: full.Name, margin: m})
 	}

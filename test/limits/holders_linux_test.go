@@ -44,8 +44,10 @@ func TestSmallQueuesWorkBesideLargeOnes(t *testing.T) {
 	for _, f := range []filling{
 		{"one fills the memory", "memory", 64, 2048, 1, 1000, 8},
 		{"one fills the disk", "disk", 256, 1024, 1, 16, 64 << 10},
+		{"one fills a small disk", "disk", 256, 384, 1, 16, 64 << 10},
 		{"ten fill the memory", "memory", 64, 2048, 10, 1000, 8},
 		{"ten fill the disk", "disk", 256, 1024, 10, 16, 64 << 10},
+		{"ten fill a small disk", "disk", 256, 384, 10, 16, 64 << 10},
 	} {
 		t.Run(f.name, func(t *testing.T) {
 			t.Parallel()
@@ -86,9 +88,8 @@ func (n *neighbors) test() {
 	n.awaitFull()
 	n.t.Logf("%d messages filled the %s; free MiB: %v", n.stored.Load(), n.resource, n.freeMiB())
 
-	before, retriedBefore := n.passed.Load(), n.retried.Load()
-	time.Sleep(*besideFor / 2)
-	n.checkRetries(n.passed.Load()-before, n.retried.Load()-retriedBefore)
+	before := n.passed.Load()
+	n.checkRetries(*besideFor / 2)
 	n.checkPeaks()
 	lost := n.killLeader()
 	time.Sleep(*besideFor / 4)
@@ -107,13 +108,23 @@ func (n *neighbors) test() {
 	n.checkPeaks()
 }
 
-// checkRetries judges the time in which the cluster was full but had no fault. It allows for the moment in which a
-// fast fill overshoots, until a snapshot has freed the log.
-func (n *neighbors) checkRetries(passed, retried int64) {
-	n.t.Logf("before the failover, the small queues passed %d messages with %d retries", passed, retried)
-	if retried > 20*smallQueues+passed/20 {
+// checkRetries judges a time in which the cluster is full but has no fault. A fast fill overshoots until a snapshot has
+// freed the log, so the first seconds have a limit of their own.
+func (n *neighbors) checkRetries(d time.Duration) {
+	overshoot := min(d, 20*time.Second)
+	_, atFirst := n.watch(overshoot)
+	passed, retried := n.watch(d - overshoot)
+	n.t.Logf("before the failover, the small queues needed %d retries at first, and then %d for %d messages", atFirst, retried, passed)
+	if atFirst > 20*smallQueues || retried > passed/20 {
 		n.t.Error("the small queues needed too many retries")
 	}
+}
+
+// watch counts what the small queues do in the given time.
+func (n *neighbors) watch(d time.Duration) (passed, retried int64) {
+	passedBefore, retriedBefore := n.passed.Load(), n.retried.Load()
+	time.Sleep(d)
+	return n.passed.Load() - passedBefore, n.retried.Load() - retriedBefore
 }
 
 // createSmall makes a queue that holds only the deduplication keys of its earlier messages.

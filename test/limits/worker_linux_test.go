@@ -2,6 +2,7 @@ package limits
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -38,6 +39,11 @@ func TestAWorkerRidesOutRefusedPolls(t *testing.T) {
 	defer running.Wait()
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
+	var crowd []*pollStatuses // It comes first, because a poll that the node has accepted is not refused later.
+	await.Until(t, "a poll of the crowd is refused", func() bool {
+		crowd = append(crowd, n.poll(ctx, n.request("POST", emptyPoll, ""), streams))
+		return slices.ContainsFunc(crowd, func(s *pollStatuses) bool { return s.refused.Load() > 0 })
+	})
 	running.Go(func() {
 		if err := worker.Run(ctx); err != nil && ctx.Err() == nil {
 			t.Error("the worker stopped: ", err)

@@ -21,12 +21,6 @@ const (
 	stepPercent     = 5 // Add forces a garbage collection only once retained data has grown by at least this share of the limit
 )
 
-const (
-	minPause  = 100 * time.Millisecond // the shortest pause between forced collections while memory is full
-	maxPause  = 10 * time.Second
-	restTimes = 20 // a pause lasts at least this many times as long as the preceding collection took
-)
-
 // The garbage collector aims below the limit by a margin. It does not count the program's global variables, and
 // large allocations can exceed its aim before a collection ends.
 const (
@@ -254,14 +248,13 @@ func (m *Memory) Look() {
 
 // run measures after each garbage collection, and forces one when it is due.
 func (m *Memory) run() {
-	pause := minPause
-	var rest time.Duration
+	var pace collectionPace
 	for {
 		var again <-chan time.Time
 		if m.Full() || m.watched.Load() && m.Headroom() <= 0 { // Work is refused or waits, so nothing else may cause a collection.
-			again = time.After(max(pause, rest))
+			again = time.After(pace.pause())
 		} else {
-			pause = minPause
+			pace.hurry()
 		}
 		select {
 		case <-m.collected:
@@ -270,13 +263,12 @@ func (m *Memory) run() {
 		case <-again:
 			begun := time.Now()
 			runtime.GC()
-			rest = restTimes * time.Since(begun)
-			pause = min(2*pause, maxPause)
+			pace.collected(time.Since(begun))
 		}
 		before := m.Used()
 		m.Look()
 		if mayBePeak := m.Used() > before+m.limit/100; mayBePeak { // It must not outlast the requests that caused it.
-			pause = minPause
+			pace.hurry()
 		}
 	}
 }

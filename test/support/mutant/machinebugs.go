@@ -184,7 +184,7 @@ var MachineBugs = []Bug{
 	ofResults("purge-keeps-results", "Finished", "fsm/job_work.go", "j.purgesFinished()", disabled),
 	ofResults("purge-takes-other-tenants", "Finished", "fsm/finished.go", "f.Tenant == j.Tenant", "BUG || OLD"),
 	ofResults("purge-takes-results-without-a-tenant", "Finished", "fsm/finished.go", `j.Tenant != ""`, "(BUG || OLD)"),
-	ofResults("queue-purge-leaves-progress", "DataBytes is", "fsm/finished_output.go", "q.messages.has(message)", disabled),
+	ofResults("queue-purge-leaves-progress", "Output", "fsm/finished_output.go", "q.messages.has(message)", disabled),
 	ofResults("queue-purge-takes-kept-progress", "Output", "fsm/finished.go", "q.archive.outputs.noteDeparture(number)", unless),
 	ofResults("queue-purge-wakes-nobody", "were not told", "fsm/queue_manage.go", "q.tellAll()", unless),
 	ofResults("purge-leaves-rows", "Finished", "fsm/finished.go", "d.purged {", disabled),

@@ -82,7 +82,6 @@ const (
 	MessageNotFound  Kind = "message_not_found"
 	ResultUnreadable Kind = "result_unreadable"
 	ResultsDisabled  Kind = "results_disabled"
-	ResultsKept      Kind = "results_kept"
 
 	// These kinds concern schedules.
 	ScheduleLimit    Kind = "schedule_limit"

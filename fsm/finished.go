@@ -168,6 +168,17 @@ func (a *archive) firstToExpire() timed {
 	return timed{oldest.atMs + a.retentionMs, oldest.number}
 }
 
+// emptiesAtMs returns when the last row expires. It takes the result of [queue.emptiesAtMs], because a message that
+// expires leaves a row too.
+func (a *archive) emptiesAtMs(lastMessageMs int64) int64 {
+	newest, _ := a.byAge.Max()
+	lastRowMs := max(newest.atMs, lastMessageMs)
+	if lastRowMs == 0 || lastRowMs == never {
+		return lastRowMs
+	}
+	return lastRowMs + a.retentionMs
+}
+
 func (q *queue) keepsResults() bool { return q.archive != nil }
 
 // resultsSinceMs returns [archive.sinceMs], or 0 if the queue keeps no results.
@@ -279,7 +290,7 @@ func (q *queue) keepFinished(number uint64, x *message, d departure) {
 // noteRedrive points the row in the queue where a dead letter failed to the message's new id.
 func (m *Machine) noteRedrive(sp *spool, o *Origin, letter Finished, next MessageID) {
 	q, ok := m.queues.Get(o.ID.Queue)
-	if !ok || !q.keepsResults() {
+	if !ok || !q.keepsResults() || q.drained(m.nowMs) {
 		return
 	}
 	q = m.own(q)

@@ -16,7 +16,7 @@ func (a *author) resultCommand(t *rapid.T) fsm.Command {
 	c := fsm.Command{Spool: fsm.DefaultSpool, Queue: oneOf(t, "queue", "a", "a", "a", "b", "c:1")}
 	output := oneOf(t, "output", "", "x", repetitive) + strconv.Itoa(rapid.IntRange(0, 99).Draw(t, "serial"))[1:]
 	switch oneOf(t, "kind", "send", "receive", "result", "send", "receive", "result", "ack", "report", "report", "stage", "fail", "dead letter",
-		"redrive", "purge", "purge the queue", "work", "work", "setting", "quota", "other", "other") {
+		"redrive", "purge", "purge the queue", "work", "work", "drain", "setting", "quota", "other", "other") {
 	case "send":
 		c = aSend(t, c)
 		c.Envelope = envelope(oneOf(t, "group", "", "", "g"), nil)
@@ -54,6 +54,11 @@ func (a *author) resultCommand(t *rapid.T) fsm.Command {
 		}
 	case "purge the queue":
 		c.Op = fsm.OpPurge
+	case "drain":
+		if !seldom(t, "deletes", 2) {
+			return a.deliveryCommand(t)
+		}
+		c.Op, c.Drain = fsm.OpDeleteQueue, !seldom(t, "force", 5)
 	case "work":
 		c.Op, c.Queue, c.Count = fsm.OpWork, oneOf(t, "worked", "a", "b"), oneOf[uint32](t, "count", 1, 1_000)
 	case "setting":

@@ -157,7 +157,7 @@ func (q *queue) keptIndexes() [6]*timeline {
 	return [...]*timeline{&all.ready.keptFromDue, &all.queued.keptFromDue, &all.namedReady.keptFromDue, &q.late, &q.pending, &q.failedKept}
 }
 
-// drained reports whether a draining queue has no message left at nowMs.
+// drained reports whether a draining queue has no message and no result left at nowMs.
 func (q *queue) drained(nowMs int64) bool { return q.drainsAtMs(nowMs) <= nowMs }
 
 // drainsAtMs returns when a draining queue will be deleted if no consumer takes its messages. For a queue
@@ -166,6 +166,15 @@ func (q *queue) drainsAtMs(nowMs int64) int64 {
 	if q.state != QueueDraining {
 		return never
 	}
+	emptyAtMs := q.emptiesAtMs(nowMs)
+	if !q.keepsResults() {
+		return emptyAtMs
+	}
+	return q.archive.emptiesAtMs(emptyAtMs)
+}
+
+// emptiesAtMs returns when the queue's last message expires, or 0 if it has none.
+func (q *queue) emptiesAtMs(nowMs int64) int64 {
 	_, newest, some := q.messages.max()
 	if !some {
 		return 0

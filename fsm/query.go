@@ -7,7 +7,7 @@ type QueueState uint8
 // deletion, because that removes the whole queue in one log entry.
 const (
 	QueueActive   QueueState = 1
-	QueueDraining QueueState = 2 // accepts no sends, and is deleted after its last message
+	QueueDraining QueueState = 2 // accepts no sends, and is deleted after its last message and result
 )
 
 // MessageState is the state of a message, as a reader sees it.

@@ -67,9 +67,6 @@ func (m *Machine) updateQueue(sp *spool, c *Command) Result {
 	if next.Coalesce != q.settings.Coalesce {
 		return Result{Code: CodeCoalescingFixed}
 	}
-	if q.state == QueueDraining && next.ResultRetentionSeconds > q.settings.ResultRetentionSeconds { // Its last ack would delete them.
-		return Result{Code: CodeQueueDeleting}
-	}
 	if r := m.checkPatch(sp, c.Patch, q.settings); r.Code != CodeOK {
 		return r
 	}

@@ -97,7 +97,6 @@ x-errors:
     - { status: 404, kind: job_not_found, description: "The job does not exist, or the queue has forgotten it." }
     - { status: 409, kind: queue_exists, description: "The queue already exists." }
     - { status: 409, kind: queue_deleting, description: "The queue is draining, so it accepts no messages and cannot be created again yet." }
-    - { status: 409, kind: results_kept, description: "A draining deletion would lose the queue's last results. Set `resultRetentionSeconds` to 0 first, or use `mode=force`." }
     - { status: 409, kind: queue_busy, description: "It is reserved for compatibility with Spooler, and never returned." }
     - { status: 409, kind: job_exists, description: "A different job of the queue has this id." }
     - { status: 409, kind: job_running, description: "A purge without a tenant would discard the messages of a running move or recovery." }
@@ -634,7 +633,7 @@ paths:
       summary: Delete a queue immediately or once it is empty.
       description: |
         Requires the scope `admin`. `force` deletes the queue with its messages and deduplication keys, even if it is draining. `drain`
-        rejects new sends and deletes the queue as soon as it is empty. Failed messages count as messages. A queue that keeps results refuses `drain`.
+        rejects new sends and deletes the queue as soon as it is empty. Failed messages and kept results count as messages.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/queueName"
@@ -5273,7 +5272,7 @@ components:
     Conflict:
       description: |
         The request conflicts with the current state. The kind is `queue_exists`, `queue_deleting`, `queue_busy`, `not_failed`, `not_delayed`,
-        `job_exists`, `job_running`, `call_forgotten`, `dedup_in_flight`, `dedup_claimed`, `receive_key_spent`, `results_disabled`, `results_kept`, `topic_exists` or `no_subscription`.
+        `job_exists`, `job_running`, `call_forgotten`, `dedup_in_flight`, `dedup_claimed`, `receive_key_spent`, `results_disabled`, `topic_exists` or `no_subscription`.
       headers:
         X-Request-Id: { $ref: "#/components/headers/RequestId" }
         Spooler-Leader: { $ref: "#/components/headers/Leader" }

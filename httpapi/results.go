@@ -23,8 +23,6 @@ var (
 		message: "An API key without the scope receive or peek can wait only with the result token of its send, and only a queue with resultRetentionSeconds issues one. The message was left alone. Check that setting, and wait with the token."}
 	problemResultUnreadable = &problem{status: 503, kind: "result_unreadable",
 		message: "No reachable node has a good copy of the message's result or progress. Nothing was changed. Retry when all nodes are up."}
-	problemDrainsResults = &problem{status: 409, kind: "results_kept",
-		message: "The queue keeps results, and its last ack would delete them before their senders can read them. Nothing was changed. Set resultRetentionSeconds to 0 first, or use mode=force."}
 )
 
 // problemNoResults returns the response to a request that needs a queue that keeps results. The argument is a sentence

@@ -344,15 +344,21 @@ func TestResultsAreListedByGroup(t *testing.T) {
 	}
 }
 
-func TestAQueueThatKeepsResultsIsNotDrainedAway(t *testing.T) {
+func TestADrainingQueueStaysUntilItsResultsExpire(t *testing.T) {
+	s, b := newDeliveryServer(t, keepsResults)
+	id := sendOne(t, s)
+	wantStatus(t, do(s, "DELETE", testQueue+"?mode=drain", ""), 202)
+	wantStatus(t, do(s, "POST", spoolURL+"/ack-with-result", "done", headerLease, nextLease(t, s)), 204)
+	if got := statusNow(t, s, id); got.Result == nil || *got.Result != "done" {
+		t.Errorf("after the last ack, the status is %s", encodeJSON(got))
+	}
+	b.advance(time.Hour)
+	wantStatus(t, do(s, "GET", testQueue, ""), 404)
+}
+
+func TestTheLossOfResultsIsPreviewed(t *testing.T) {
 	s, _ := newDeliveryServer(t, keepsResults)
-	wantProblem(t, do(s, "DELETE", testQueue+"?mode=drain", ""), 409, "results_kept")
 	if got := decode[lossesJSON](t, do(s, "POST", testQueue+"/losses", `{"resultRetentionSeconds":60}`)); !slices.Contains(got.Update, "deletes the results older than 1m") || !slices.Contains(got.Delete, "deletes the results of the last 1h") {
 		t.Errorf("the losses are %+v", got)
 	}
-
-	wantStatus(t, do(s, "PATCH", testQueue, `{"resultRetentionSeconds":0}`), 200)
-	sendOne(t, s)
-	wantStatus(t, do(s, "DELETE", testQueue+"?mode=drain", ""), 202)
-	wantProblem(t, do(s, "PATCH", testQueue, keepsResults), 409, "queue_deleting")
 }

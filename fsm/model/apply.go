@@ -277,10 +277,6 @@ func (m *Model) update(c *fsm.Command) fsm.Result {
 	if c.Patch.Set&fsm.FieldCoalesce != 0 && c.Patch.To.Coalesce != q.settings.Coalesce {
 		return refuse(fsm.CodeCoalescingFixed)
 	}
-	keepsResultsLonger := c.Patch.Set&fsm.FieldResultRetention != 0 && c.Patch.To.ResultRetentionSeconds > q.settings.ResultRetentionSeconds
-	if keepsResultsLonger && q.draining {
-		return refuse(fsm.CodeQueueDeleting)
-	}
 	if m.retentionAboveLimit(c.Patch) {
 		return fsm.Result{Code: fsm.CodeRetentionLimit, Max: uint64(m.quotas.MaxRetentionSeconds)}
 	}
@@ -396,8 +392,9 @@ func (m *Model) delete(c *fsm.Command) fsm.Result {
 	if q.holdsCopies() || q.lostCopies() {
 		m.forgetCopyAcks()
 	}
-	q.draining = true // catchUp deletes the queue once its last message is gone.
+	q.draining = true // catchUp deletes the queue once it holds nothing.
 	if !c.Drain {
+		q.kept = nil
 		q.messages = nil
 	}
 	return fsm.Result{}

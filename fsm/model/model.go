@@ -240,8 +240,10 @@ func (m *Model) catchUpQueues() {
 	for _, q := range m.keyHolders() {
 		q.claims = slices.DeleteFunc(q.claims, func(c claim) bool { return q.forgetsAtMs(c) <= m.nowMs })
 	}
-	m.queues = slices.DeleteFunc(m.queues, func(q *queue) bool { return q.draining && len(q.messages) == 0 })
+	m.queues = slices.DeleteFunc(m.queues, (*queue).isDrained)
 }
+
+func (q *queue) isDrained() bool { return q.draining && len(q.messages) == 0 && len(q.kept) == 0 }
 
 // keepsExpired reports whether a message is dead-lettered at the end of its retention.
 func (q *queue) keepsExpired(msg *message) bool {

@@ -253,7 +253,7 @@ func (m *Model) describeSubscription(s fsm.SubscriptionRecord) fsm.SubscriptionI
 
 func (m *Model) stateOf(subscriber string) fsm.SubscriptionState {
 	switch q := m.queueNamed(subscriber); {
-	case q == nil, q.draining && len(q.messages) == 0:
+	case q == nil, q.isDrained():
 		return fsm.SubscriptionQueueMissing
 	case q.draining:
 		return fsm.SubscriptionQueueDraining

@@ -91,12 +91,12 @@ async function rolesOf(name, signal) {
 }
 
 /** Deletes the queue that is shown, and none that was made since by its name. */
-export function askToDelete({ name, uid, stats, settings: { resultRetentionSeconds } }) {
+export function askToDelete({ name, uid, stats }) {
   const drain = h('input', { type: 'checkbox', name: 'drain' });
   return confirmDeletion(queuePath(name), {
     title: `Delete queue ${name} in spool ${spool.get()} and its ${plural(stats.total, 'message')}?`,
     text: signal => rolesOf(name, signal),
-    field: !resultRetentionSeconds && h('label', { class: 'check' }, drain, 'Drain first: reject sends, and delete the queue once it is empty'),
+    field: h('label', { class: 'check' }, drain, 'Drain first: reject sends, and delete the queue once it is empty'),
     act: async () => {
       await deleteQueue(name, uid, drain.checked ? 'drain' : 'force');
       location.hash = linkTo('/queues');

@@ -72,7 +72,7 @@ func describe(f *fsm.Finding, q *fsm.QueueStats, nowMs int64) (title, detail str
 	case fsm.CausePaused:
 		return "This queue is paused.", "It accepts sends but delivers no messages."
 	case fsm.CauseDraining:
-		return "This queue is draining.", "It rejects sends and will be deleted once it is empty."
+		return "This queue is draining.", "It rejects sends and will be deleted once it has no messages and no kept results."
 	case fsm.CauseNoDeadLetterQueue:
 		return "The dead-letter queue " + f.Name + " does not exist.", "Failed messages stay in this queue."
 	case fsm.CauseDeadLetterDrains:

@@ -187,6 +187,8 @@ var MachineBugs = []Bug{
 	ofResults("queue-purge-leaves-progress", "Output", "fsm/finished_output.go", "q.messages.has(message)", disabled),
 	ofResults("queue-purge-takes-kept-progress", "Output", "fsm/finished.go", "q.archive.outputs.noteDeparture(number)", unless),
 	ofResults("queue-purge-wakes-nobody", "were not told", "fsm/queue_manage.go", "q.tellAll()", unless),
+	ofResults("drain-deletes-results", "Finished", "fsm/finished.go", "return lastRowMs + a.retentionMs", "if BUG { return lastMessageMs }; OLD"),
+	ofResults("drain-depends-on-the-sweep", "sweeps", "fsm/finished.go", "return lastRowMs + a.retentionMs", "if BUG { return max(lastMessageMs, newest.atMs+a.retentionMs) }; OLD"),
 	ofResults("purge-leaves-rows", "Finished", "fsm/finished.go", "d.purged {", disabled),
 	ofResults("next-stage-loses-its-tenant", "tenant", "fsm/finished.go", "from.keepsResults() ||", disabled),
 	ofResults("kept-stage-gets-no-tenant", "tenant", "fsm/finished.go", "exists && to.keepsResults()", disabled),

@@ -127,8 +127,8 @@ func queueDeleteCommand() *cobra.Command {
 		Use:   "delete QUEUE --force|--drain",
 		Short: "Delete a queue",
 		Long: `Delete a queue, either immediately with its messages or once it is empty. A draining
-queue rejects sends, but its messages can still be received and settled. Either way, its
-deduplication keys are forgotten.`,
+queue rejects sends, but its messages can still be received and settled. It also stays until
+its kept results have expired. Either way, its deduplication keys are forgotten.`,
 		Example: `  spoolraft queue delete jobs --drain
   spoolraft queue delete jobs --force --uid 7`,
 		Args: cobra.ExactArgs(1),

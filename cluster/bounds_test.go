@@ -116,35 +116,22 @@ func TestRequestsAreChargedBeforeTheyAreProposed(t *testing.T) {
 	}
 }
 
-// Only the followers' disks are small, and they do not call themselves low.
-func TestARequestThatCannotFitNamesTheNodeWithoutRoom(t *testing.T) {
-	for room, c := range map[string]struct {
-		free        uint64
-		bytes       int
-		clusterFull bool
-	}{"little room": {5 << 20, 1_000_000, false}, "no room": {2 << 20, 1, true}} {
-		runVirtual(t, room, func(t *testing.T) {
-			var free atomic.Uint64
-			free.Store(8 << 20)
-			n := newCluster(t, 3, func(name string, cfg *Config) {
-				if name == "a" {
-					cfg.tuning.minFreeBytes = 8 << 20 // This stands for anything that makes the leader's reserve larger.
-				} else {
-					cfg.tuning.diskSpace = func(string) (uint64, uint64, error) { return free.Load(), 8 << 20, nil }
-				}
-			}).leader()
-			makeQueue(t, n, "q")
-			free.Store(c.free)
-			time.Sleep(3 * time.Second) // The members report their resources.
-			r := mustDo(t, n, fsm.Command{Op: fsm.OpSend, Queue: "q", Payload: filler.Text(c.bytes)})
-			if full := r.FullNode(); full == nil || full.On != fsm.OnDisk || full.Name == "a" {
-				t.Errorf("a send got the code %d, %v", r.Code, full)
+// Only the followers' disks are small, and they are not low.
+func TestARequestThatCannotFitAloneNamesTheNodeWithoutRoom(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		n := newCluster(t, 3, func(name string, cfg *Config) {
+			if name != "a" {
+				cfg.tuning.diskSpace = func(string) (uint64, uint64, error) { return 5 << 19, 8 << 20, nil }
 			}
-			if full := n.capacity.Full(); (full != nil) != c.clusterFull {
-				t.Errorf("the leader takes %v as full", full)
-			}
-		})
-	}
+		}).leader()
+		makeQueue(t, n, "q")
+		time.Sleep(2 * time.Second) // The members report their resources.
+		r := mustDo(t, n, fsm.Command{Op: fsm.OpSend, Queue: "q", Payload: filler.Text(1_000_000)})
+		if full := r.FullNode(); full == nil || full.On != fsm.OnDisk || full.Name == "a" {
+			t.Errorf("a send got the code %d, %v", r.Code, full)
+		}
+		sendCopies(t, n, plainSend("q"), 1)
+	})
 }
 
 func TestOnlyTheLargestHolderOfKeysIsRefused(t *testing.T) {

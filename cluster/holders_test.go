@@ -149,6 +149,28 @@ func TestEveryWayIntoALargeQueueIsRefused(t *testing.T) {
 	})
 }
 
+func TestADiskThatNoQueueHasFilledRejectsSmallQueuesAtOnce(t *testing.T) {
+	withResource(t, fsm.OnDisk, func(t *testing.T, h holders, _ string) {
+		h.fill(150) // The large queue has about a quarter of the margin.
+		r := mustDo(t, h.Node, plainSend("small"))
+		if full := r.FullNode(); full == nil || full.Name != "a" || full.Holder != "" {
+			t.Errorf("the refusal is %+v", full)
+		}
+	})
+}
+
+func TestARequestBeyondTheShareDoesNotBlameAnEmptyQueue(t *testing.T) {
+	withResource(t, fsm.OnDisk, func(t *testing.T, h holders, _ string) {
+		h.fill(60)
+		send := plainSend("small")
+		send.Payload = filler.Text(1_000_000)
+		r := mustDo(t, h.Node, send)
+		if full := r.FullNode(); full == nil || full.Holder != "" {
+			t.Errorf("the refusal is %+v", full)
+		}
+	})
+}
+
 func TestKeptResultsMakeAQueueLarge(t *testing.T) {
 	forEachResource(t, func(t *testing.T, h holders, _ string) {
 		makeQueue(t, h.Node, "q")

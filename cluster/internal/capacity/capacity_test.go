@@ -7,6 +7,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
 	"github.com/spoolraft/spoolraft/cluster/internal/parttest"
+	"github.com/spoolraft/spoolraft/cluster/internal/propose"
 	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/fsm"
 )
@@ -65,6 +66,26 @@ func TestOneMembersMemoryFillsTheClusterButOneDiskDoesNot(t *testing.T) {
 		m.Update()
 		if got := *cmp.Or(m.Full(), new(fsm.FullNode)); got != test.want {
 			t.Errorf("if b lacks %q and c lacks %q, the full node is %+v", test.b, test.c, got)
+		}
+	}
+}
+
+func TestEachDiskNeedsRoomOnlyForItsOwnSnapshot(t *testing.T) {
+	const b, c member.ID = "b/2", "c/3"
+	n, free := parttest.New(t, nil), uint64(50*gib)
+	n.StartRaft(t, b, c)
+	disk := testDisk(t, &free)
+	m := NewMonitor(Config{Disk: disk, Replica: n.Replica, Raft: n.Raft, Mesh: n.Mesh, Log: n.Log})
+	disk.Expect(10*gib, 0)
+	disk.Check()
+	for snapshot, fits := range map[int64]bool{0: true, 3 * gib: false} {
+		for _, id := range []member.ID{b, c} {
+			n.Mesh.SetView(id, mesh.View{Status: mesh.Status{Resources: mesh.Resources{Disk: 100 * gib, DiskFree: 2 * gib, DiskSnapshot: snapshot}}})
+		}
+		m.Update()
+		cost := propose.Cost{Disk: 1 << 20}
+		if refusal := m.Lacking(&fsm.Command{Op: fsm.OpSend}, cost, cost); (refusal == nil) != fits {
+			t.Errorf("if the followers' snapshots need %d bytes, the refusal is %+v", snapshot, refusal)
 		}
 	}
 }

@@ -50,7 +50,7 @@ type limits struct {
 	full         []fsm.FullNode // at most one for the memory, and then at most one for the disk
 }
 
-// diskRoom is the result of [Disk.room] for one member.
+// diskRoom is the result of [diskSpace.room] for one member.
 type diskRoom struct {
 	room
 	margin margin
@@ -92,8 +92,7 @@ func (c *Monitor) Lacking(cmd *fsm.Command, own, underWay propose.Cost) *Refusal
 }
 
 func (c *Monitor) measureLimits() *limits {
-	l := &limits{disk: c.quorumsDisk(), memory: unlimited, keys: unlimited}
-	l.full = c.fullNodes(l.disk)
+	l := &limits{disk: c.quorumsDisk(), memory: unlimited, keys: unlimited, full: c.fullNodes()}
 	leastLeft := unlimited.bytes
 	count := func(id member.ID, used, limit int64) {
 		if limit > 0 {
@@ -122,16 +121,17 @@ func (c *Monitor) measureLimits() *limits {
 func (c *Monitor) quorumsDisk() diskRoom {
 	d, voters := c.cfg.Disk, c.cfg.Raft.PeerVoters()
 	spent := d.measured.Load()
-	roomOn := func(id member.ID, free, size uint64) diskRoom {
-		if free == 0 && size == 0 { // The disk could not be measured.
+	roomOn := func(id member.ID, s diskSpace) diskRoom {
+		if s.free == 0 && s.size == 0 { // The disk could not be measured.
 			return unlimitedDisk
 		}
-		return diskRoom{room{id, d.room(free, size)}, d.margin(free, size), spent}
+		return diskRoom{room{id, s.room()}, s.margin(), spent}
 	}
-	rooms := []diskRoom{roomOn(c.cfg.Raft.Self(), d.freeBytes.Load(), d.sizeBytes.Load())}
+	rooms := []diskRoom{roomOn(c.cfg.Raft.Self(), *d.space.Load())}
 	for _, id := range voters {
 		if v, up := c.cfg.Mesh.View(id); up {
-			rooms = append(rooms, roomOn(id, v.DiskFree, v.Disk))
+			reported := diskSpace{free: v.DiskFree, size: v.Disk, minFree: d.cfg.MinFreeBytes, snapshot: v.DiskSnapshot, step: v.DiskStep}
+			rooms = append(rooms, roomOn(id, reported))
 		}
 	}
 	slices.SortStableFunc(rooms, func(a, b diskRoom) int { return cmp.Compare(b.bytes, a.bytes) })

@@ -41,13 +41,15 @@ type Disk struct {
 	shrunk   chan struct{} // signals that an early check has ended
 
 	// These values are from the last check, so that a metrics scrape never waits for the disk.
-	freeBytes, sizeBytes, keptBytes, oldBytes atomic.Uint64
-	logBytes                                  atomic.Int64
+	space    atomic.Pointer[diskSpace]
+	oldBytes atomic.Uint64
+	logBytes atomic.Int64
 }
 
 // NewDisk returns a Disk that has taken its first measurement.
 func NewDisk(cfg DiskConfig) *Disk {
 	d := &Disk{cfg: cfg, due: make(chan struct{}, 1), shrunk: make(chan struct{}, 1)}
+	d.space.Store(new(diskSpace))
 	d.measureOldData()
 	if old := d.OldBytes(); old > 0 {
 		cfg.Log.Info("this node's "+diskspace.OldData(old), "dir", cfg.Dir)
@@ -64,10 +66,10 @@ func (d *Disk) Full() bool { return d.full.Load() }
 func (d *Disk) Low() bool { return d.low.Load() }
 
 // FreeBytes returns the free space at the last check.
-func (d *Disk) FreeBytes() uint64 { return d.freeBytes.Load() }
+func (d *Disk) FreeBytes() uint64 { return d.space.Load().free }
 
 // ReservedBytes returns the size of the disk reserve (see [Disk.Low]) at the last check.
-func (d *Disk) ReservedBytes() uint64 { return d.keptBytes.Load() }
+func (d *Disk) ReservedBytes() uint64 { return d.space.Load().kept() }
 
 // LogBytes returns the size of the Raft log at the last check.
 func (d *Disk) LogBytes() int64 { return d.logBytes.Load() }
@@ -96,49 +98,16 @@ func (d *Disk) Expect(snapshotBytes, stepBytes int64) {
 // NextSnapshotBytes returns the size of the next snapshot, as it was last passed to Expect.
 func (d *Disk) NextSnapshotBytes() int64 { return d.snapshot.Load() }
 
-// A node must write a snapshot or compact its payload files before it can delete old files, so it keeps
-// some disk space free for those writes. This reserve is at least keptBytes, or 1/keptPart of the disk if
-// that is smaller.
-const (
-	keptBytes = 1 << 30
-	keptPart  = 4
-	// On a small disk, the reserve exceeds MinFreeBytes by at least 1/marginPart of the disk, for the small queues.
-	marginPart = 16
-)
-
-// kept returns the size of the disk reserve for a disk of the given size. The reserve covers log entries,
-// one step of the compaction of payload files, and a snapshot.
-func (d *Disk) kept(size uint64) uint64 {
-	forWrites := uint64(d.snapshotSpace() + 2*d.step.Load())
-	return max(min(keptBytes, max(size/keptPart, d.cfg.MinFreeBytes+size/marginPart)), d.cfg.MinFreeBytes+forWrites)
-}
-
 // snapshotSpace returns the space that is set aside for the next snapshot.
 func (d *Disk) snapshotSpace() int64 {
 	next := max(d.snapshot.Load(), d.unwritten.Load())
 	return next + next/4
 }
 
-// room returns how much the commands under way may take of a member's disk. They must leave the space for a
-// snapshot, and half of the rest of the reserve.
-func (d *Disk) room(free, size uint64) int64 {
-	return int64(free) - (int64(d.kept(size))+d.snapshotSpace())/2
-}
-
-// untilCeiling is like [Disk.room], but also stops where a small disk is full.
-func (d *Disk) untilCeiling(free, size uint64) int64 {
-	return min(d.room(free, size), int64(free)-int64(d.cfg.MinFreeBytes))
-}
-
-// margin returns the margin of a member's disk. It begins where that disk becomes low.
-func (d *Disk) margin(free, size uint64) margin {
-	return newMargin(d.untilCeiling(d.kept(size), size), d.untilCeiling(free, size))
-}
-
 // spend records the cost of applied commands. It asks for a check once they may have used a quarter of the
 // space above the reserve, so measurements become more frequent as the disk fills.
 func (d *Disk) spend(bytes int64) {
-	free, kept := int64(d.freeBytes.Load()), int64(d.keptBytes.Load())
+	free, kept := int64(d.FreeBytes()), int64(d.ReservedBytes())
 	if d.spent.Add(bytes)-d.measured.Load() > max((free-kept)/4, kept/16, minCheckBytes) {
 		signal(d.due)
 	}
@@ -153,12 +122,12 @@ func signal(ch chan<- struct{}) {
 	}
 }
 
-// Spare returns the free space minus twice the disk reserve (see [Disk.kept]). The result may be negative.
+// Spare returns the free space minus twice the disk reserve (see [diskSpace.kept]). The result may be negative.
 // Old log entries that the node retains for a lagging member must fit into this spare space.
-func (d *Disk) Spare() int64 { return int64(d.freeBytes.Load()) - 2*int64(d.keptBytes.Load()) }
+func (d *Disk) Spare() int64 { return int64(d.FreeBytes()) - 2*int64(d.ReservedBytes()) }
 
 // Tight reports whether the disk is full enough that freeing space is worth extra work.
-func (d *Disk) Tight() bool { return d.Spare() < 0 || d.freeBytes.Load() < d.sizeBytes.Load()/4 }
+func (d *Disk) Tight() bool { return d.Spare() < 0 || d.FreeBytes() < d.space.Load().size/4 }
 
 // minStepBytes is how much a compaction step may write even if the free space then briefly drops below
 // MinFreeBytes. Otherwise a disk with only MinFreeBytes left could never be compacted.
@@ -174,7 +143,7 @@ const minStepBytes = 16 << 20
 //
 // The fuller the disk, the more live data a file may hold and still be compacted: 50%, 75% or 95%.
 func (d *Disk) CompactionStep() backlog.Step {
-	free, kept := d.freeBytes.Load(), d.keptBytes.Load()
+	free, kept := d.FreeBytes(), d.ReservedBytes()
 	space := int64(min(free, kept)) - d.snapshotSpace()
 	step := backlog.Step{LivePercent: 50, Bytes: max((space-int64(d.cfg.MinFreeBytes))/2, min(space/2, minStepBytes))}
 	switch {
@@ -201,11 +170,10 @@ func (d *Disk) Check() {
 	if refuses {
 		free = 0
 	}
-	d.freeBytes.Store(free)
-	d.sizeBytes.Store(size)
+	space := &diskSpace{free: free, size: size, minFree: d.cfg.MinFreeBytes, snapshot: d.snapshotSpace(), step: d.step.Load()}
+	d.space.Store(space)
 	d.logBytes.Store(storage.DiskTaken(d.cfg.LogPath))
-	kept := d.kept(size)
-	d.keptBytes.Store(kept)
+	kept := space.kept()
 	if d.low.Load() {
 		d.low.Store(free < kept+kept/10) // The margin prevents flapping as log files are created and deleted.
 	} else {

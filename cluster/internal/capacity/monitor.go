@@ -1,7 +1,6 @@
 package capacity
 
 import (
-	"cmp"
 	"log/slog"
 	"slices"
 	"sync"
@@ -88,10 +87,11 @@ func (c *Monitor) lacks() string {
 
 // Resources returns this node's memory and disk use, for its peers.
 func (c *Monitor) Resources() mesh.Resources {
+	disk := c.cfg.Disk.space.Load()
 	return mesh.Resources{
 		Lacks: c.lacks(), Memory: c.cfg.Memory.Limit(), MemoryUsed: c.cfg.Memory.Used(), MemoryClients: c.cfg.Memory.Clients(),
-		Disk: c.cfg.Disk.sizeBytes.Load(), DiskFree: c.cfg.Disk.freeBytes.Load(), DiskOld: c.cfg.Disk.OldBytes(),
-		DiskRefuses: c.cfg.Disk.refuses.Load(),
+		Disk: disk.size, DiskFree: disk.free, DiskSnapshot: disk.snapshot, DiskStep: disk.step,
+		DiskOld: c.cfg.Disk.OldBytes(), DiskRefuses: c.cfg.Disk.refuses.Load(),
 	}
 }
 
@@ -152,8 +152,8 @@ func (c *Monitor) isCritical(except int64) bool {
 	})
 }
 
-func (c *Monitor) fullNodes(disk diskRoom) (all []fsm.FullNode) {
-	for _, full := range [...]*fsm.FullNode{c.fullMemory(), cmp.Or(c.fullDisk(), c.usedUp(disk))} {
+func (c *Monitor) fullNodes() (all []fsm.FullNode) {
+	for _, full := range [...]*fsm.FullNode{c.fullMemory(), c.fullDisk()} {
 		if full != nil {
 			all = append(all, *full)
 		}
@@ -207,15 +207,6 @@ func (c *Monitor) fullDisk() (full *fsm.FullNode) {
 		return nil
 	}
 	return full
-}
-
-// usedUp returns the member for whose disk this leader accepts nothing, or nil. That member may not call itself low,
-// because its own reserve can be smaller than the one that the leader calculates.
-func (c *Monitor) usedUp(disk diskRoom) *fsm.FullNode {
-	if disk.bytes > 0 || !c.cfg.Raft.IsLeader() {
-		return nil
-	}
-	return &fsm.FullNode{Name: disk.member.Node(), On: fsm.OnDisk}
 }
 
 // OldBytes returns the space that old data takes on a full node, or 0 if the node does not lack disk space.

@@ -95,11 +95,13 @@ func (s *Shortage) judgeHolders(holders []fsm.Holding, adds int64) *Refusal {
 	if h == nil {
 		return nil
 	}
-	switch wants := s.Resource.Of(h) + adds; {
-	case wants < s.share.limit:
+	switch has := s.Resource.Of(h); {
+	case has+adds < s.share.limit:
 		return nil
-	case wants < s.share.small:
+	case has+adds < s.share.small:
 		return s.refusal(s.mayRecover())
+	case has < min(adds, s.share.small): // The request is too large, so the holder is not to blame.
+		return s.refusal(s.transient)
 	}
 	return s.refusalFor(h)
 }

@@ -52,7 +52,7 @@ type Shortage struct {
 	queues int64
 	// transient says that the receipts take more than any holder, so that the shortage passes by itself.
 	transient bool
-	// hasCause says that some holder is not small.
+	// hasCause says that some holder is not small, and that draining the holders would make room.
 	hasCause bool
 }
 
@@ -114,6 +114,7 @@ func (c *Monitor) Shortages() []Shortage {
 // measure completes a shortage that has its margin, and returns the number of holders.
 func (c *Monitor) measure(s *Shortage) int {
 	var sizes []int64
+	var total int64
 	fed := c.feeders.targets()
 	overhead := c.cfg.Replica.Holdings(func(h fsm.Holding) {
 		if _, isFed := fed[h.Holder]; isFed {
@@ -121,6 +122,7 @@ func (c *Monitor) measure(s *Shortage) int {
 		}
 		if size := s.Resource.Of(&h); size > 0 {
 			sizes = append(sizes, size)
+			total += size
 			s.rank(h)
 		}
 	})
@@ -131,7 +133,7 @@ func (c *Monitor) measure(s *Shortage) int {
 	if len(sizes) > 0 {
 		largest = sizes[len(sizes)-1]
 	}
-	s.hasCause = largest > s.share.small
+	s.hasCause = largest > s.share.small && s.margin.left+total > 0
 	if fitting := slices.IndexFunc(sizes, s.isLarge); fitting >= 0 {
 		s.Refused = len(sizes) - fitting
 	}

@@ -68,6 +68,9 @@ type Resources struct {
 	MemoryClients int64 `json:",omitempty"` // the memory of connections and requests
 
 	DiskRefuses bool `json:",omitempty"` // the disk refuses writes, although it reports free bytes
+
+	DiskSnapshot int64 `json:",omitempty"` // the space that the node sets aside for its next snapshot
+	DiskStep     int64 `json:",omitempty"` // the space that one step of compaction should be able to write
 }
 
 // PayloadStatus is what a node reports about the payloads that it lacks; see [backlog.Health].

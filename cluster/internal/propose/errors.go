@@ -18,7 +18,7 @@ import (
 // only the last commands of a call got ErrBusy, the node submits those again (see [call.again]).
 var (
 	ErrBusy        error = fsm.NotAppliedError("too many commands are waiting")
-	ErrDiskFull    error = fsm.NotAppliedError("a node's disk is nearly full")
+	ErrDiskFull    error = fsm.NotAppliedError("a node's disk is nearly full. The cluster's status says which, and what to do")
 	errCancelled   error = fsm.NotAppliedError("the request timed out or was cancelled while it waited for the leader")
 	errNotAdmitted error = fsm.NotAppliedError("too many commands are waiting ahead of this request")
 	ErrClocks      error = fsm.NotAppliedError("the clocks of its nodes disagree")

@@ -109,10 +109,19 @@ func (l *ledger) checkDeadLetters(r *report) {
 		switch {
 		case !l.failed(end) && l.unseenLeases(from.Queue, span{l.heldUntil(end), g.recv.End}) == 0:
 			r.add("not-failed", fmt.Sprintf("%s was dead-lettered although it had not failed", from.ID), end.recv, end.settled, g.recv)
-		case end.settled != nil && end.settled.Reason != "" && from.Reason != end.settled.Reason && !l.mayOmitReasons():
-			r.add("wrong-reason", fmt.Sprintf("%s failed with the reason %q and was moved with %q", from.ID, end.settled.Reason, from.Reason), end.settled, g.recv)
+		case end.settled != nil && end.settled.Reason != "" && from.Reason != l.reasonAfter(end) && !l.mayOmitReasons():
+			r.add("wrong-reason", fmt.Sprintf("%s failed with the reason %q and was moved with %q", from.ID, l.reasonAfter(end), from.Reason), end.settled, g.recv)
 		}
 	}
+}
+
+// reasonAfter returns the reason of a dead letter whose last known lease was settled with one. If that settlement did not
+// fail the message, a later lease, which no client saw, must have expired.
+func (l *ledger) reasonAfter(end *grant) string {
+	if l.failed(end) {
+		return end.settled.Reason
+	}
+	return "lease expired; an earlier attempt failed with: " + end.settled.Reason
 }
 
 // checkProgress verifies that long polls are woken, and that paused queues deliver nothing.

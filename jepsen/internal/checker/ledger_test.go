@@ -82,6 +82,13 @@ func (s *safeStory) pause(at int64, paused bool, status int) {
 	s.add(history.Op{Kind: history.QueueUpdate, Queue: "q", Status: status, Settings: &history.Settings{Paused: &paused}}, at, at+10)
 }
 
+// failUnseen makes g.1 fail in a lease that no client saw, and arrive as a dead letter with the given reason.
+func (s *safeStory) failUnseen(reason string) {
+	s.fail.Kind, s.totals.Stats.NackedTotal = history.Nack, 2
+	s.keyed(6_150, "lost", 0)
+	s.dead.Deliveries[0].MovedFrom.Reason = reason
+}
+
 // giveTenant gives every message a tenant.
 func (s *safeStory) giveTenant(name string) {
 	s.send1.Tenant = name
@@ -119,6 +126,8 @@ func TestAccountingRules(t *testing.T) {
 		safeCase("move drops the group", func(s *safeStory) { s.dead.Deliveries[0].Group = "" }, "envelopes/changed"),
 		safeCase("move drops the reason", func(s *safeStory) { s.dead.Deliveries[0].MovedFrom.Reason = "" }, "dead-letters/wrong-reason"),
 		safeCase("moved with retries left", func(s *safeStory) { s.fail.Kind, s.totals.Stats.NackedTotal = history.Nack, 2 }, "dead-letters/not-failed"),
+		safeCase("an unseen last lease expires", func(s *safeStory) { s.failUnseen("lease expired; an earlier attempt failed with: declined") }),
+		safeCase("its expiry is not the reason", func(s *safeStory) { s.failUnseen("declined") }, "dead-letters/wrong-reason"),
 		safeCase("long poll sleeps", func(s *safeStory) { s.keyed(9_000, "k", 204).Expect = history.ExpectDelivery }, "progress/not-woken"),
 		safeCase("grant while paused", func(s *safeStory) { s.pause(50, true, 200); s.pause(150, false, 200) }, "progress/granted-while-paused"),
 		safeCase("replay while paused", func(s *safeStory) { s.pause(150, true, 200); s.pause(250, false, 200) }),

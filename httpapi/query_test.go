@@ -120,9 +120,6 @@ func TestQueryRules(t *testing.T) {
 		}
 		w := do(newTestServer(t, b), test.method, test.target, "", h...)
 		_, asked := b.asked()
-		if strings.HasSuffix(test.target, "mode=drain") {
-			asked-- // It first reads whether the queue keeps results.
-		}
 		if test.ok != (w.Code < 300) || test.ok != (asked == 1) {
 			t.Errorf("%s %.80s: %d, asked %d: %s", test.method, test.target, w.Code, asked, w.Body)
 		}

@@ -352,7 +352,10 @@ func TestADrainingQueueStaysUntilItsResultsExpire(t *testing.T) {
 	if got := statusNow(t, s, id); got.Result == nil || *got.Result != "done" {
 		t.Errorf("after the last ack, the status is %s", encodeJSON(got))
 	}
-	b.advance(time.Hour)
+	b.advance(time.Hour - time.Millisecond)
+	wantProblem(t, do(s, "POST", testQueue+"/send", "work"), 409, "queue_deleting")
+	b.advance(time.Millisecond)
+	wantProblem(t, do(s, "POST", testQueue+"/send", "work"), 404, "queue_not_found")
 	wantStatus(t, do(s, "GET", testQueue, ""), 404)
 }
 

@@ -134,7 +134,7 @@ func rejectedMessages(t *testing.T, k kind, on target) {
 		payloads = append(payloads, fmt.Sprint("invalid ", i))
 	}
 	s.send(payloads...)
-	worker := s.start("--concurrency", "4", "--no-prefetch") // A slow machine makes a worker release what it has fetched ahead.
+	worker := s.start("--concurrency", "4")
 	stats := s.await("all have failed", func(c client.Counts) bool { return c.Failed == messages })
 	worker.stop()
 	if requests := len(s.out.lines("start ")); requests != messages || stats.ReleasedTotal != 0 {

@@ -106,10 +106,12 @@ func (l *ledger) checkDeadLetters(r *report) {
 			continue
 		}
 		end := last(origin.grants)
+		gaveReason := end.settled != nil && end.settled.Reason != ""
+		mustKeepReason := gaveReason && !l.mayOmitReasons()
 		switch {
 		case !l.failed(end) && l.unseenLeases(from.Queue, span{l.heldUntil(end), g.recv.End}) == 0:
 			r.add("not-failed", fmt.Sprintf("%s was dead-lettered although it had not failed", from.ID), end.recv, end.settled, g.recv)
-		case end.settled != nil && end.settled.Reason != "" && from.Reason != l.reasonAfter(end) && !l.mayOmitReasons():
+		case mustKeepReason && from.Reason != l.reasonAfter(end):
 			r.add("wrong-reason", fmt.Sprintf("%s failed with the reason %q and was moved with %q", from.ID, l.reasonAfter(end), from.Reason), end.settled, g.recv)
 		}
 	}

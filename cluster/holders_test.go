@@ -87,6 +87,31 @@ func withResource(t *testing.T, on string, test func(t *testing.T, h holders, on
 	})
 }
 
+func TestSmallQueuesLeaveTheReserveOfFollowersThatDoNotReportTheirNeeds(t *testing.T) {
+	for version, accepts := range map[fsm.Version]bool{fsm.DiskNeeds - 1: false, fsm.DiskNeeds: true} {
+		runVirtual(t, fmt.Sprint(version), func(t *testing.T) {
+			const size = 4 * holderMiB << 20
+			var free atomic.Uint64
+			free.Store(size)
+			n := newCluster(t, 3, func(_ string, cfg *Config) {
+				cfg.tuning.version = version
+				cfg.tuning.minFreeBytes = 1
+				cfg.tuning.diskSpace = func(string) (uint64, uint64, error) { return free.Load(), size, nil }
+			}).leader()
+			makeQueue(t, n, "large")
+			makeQueue(t, n, "small")
+			sendCopies(t, n, plainSend("large"), largeBacklog)
+			free.Store(size/4 - 1)
+			outlastPeak(n)
+			outlastPeak(n)
+			o := n.DoAll(within(t), []fsm.Command{plainSend("small")})[0]
+			if accepted := o.Err == nil && o.Result.Code == fsm.CodeOK; n.capacity.Full() == nil || accepted != accepts {
+				t.Errorf("with the full node %v, a send to the small queue got %+v", n.capacity.Full(), o)
+			}
+		})
+	}
+}
+
 func TestEveryWayIntoALargeQueueIsRefused(t *testing.T) {
 	forEachResource(t, func(t *testing.T, h holders, on string) {
 		for _, queue := range []string{"large", "small"} {

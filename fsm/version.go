@@ -245,6 +245,9 @@ const (
 	// ReceiptRuns keeps the receipts of settlements as a [ReceiptRun], and up to ten seconds longer.
 	ReceiptRuns Version = 35
 
+	// DiskNeeds changes no command. A node that supports it tells its peers how much of its disk its snapshots need.
+	DiskNeeds Version = 35
+
 	// FormerPeriods gives a message that waits for its dead-letter queue the same expiry, whether the sweep finds it
 	// before or after a [Raise].
 	FormerPeriods Version = 35

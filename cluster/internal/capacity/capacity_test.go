@@ -80,7 +80,7 @@ func TestEachDiskNeedsRoomOnlyForItsOwnSnapshot(t *testing.T) {
 	disk.Check()
 	for snapshot, fits := range map[int64]bool{0: true, 3 * gib: false} {
 		for _, id := range []member.ID{b, c} {
-			n.Mesh.SetView(id, mesh.View{Status: mesh.Status{Resources: mesh.Resources{Disk: 100 * gib, DiskFree: 2 * gib, DiskSnapshot: snapshot}}})
+			n.Mesh.SetView(id, mesh.View{Status: mesh.Status{Knows: fsm.DiskNeeds, Resources: mesh.Resources{Disk: 100 * gib, DiskFree: 2 * gib, DiskSnapshot: snapshot}}})
 		}
 		m.Update()
 		cost := propose.Cost{Disk: 1 << 20}

@@ -127,11 +127,17 @@ func (c *Monitor) quorumsDisk() diskRoom {
 		}
 		return diskRoom{room{id, s.room()}, s.margin(), spent}
 	}
-	rooms := []diskRoom{roomOn(c.cfg.Raft.Self(), *d.space.Load())}
+	own := *d.space.Load()
+	rooms := []diskRoom{roomOn(c.cfg.Raft.Self(), own)}
 	for _, id := range voters {
-		if v, up := c.cfg.Mesh.View(id); up {
-			reported := diskSpace{free: v.DiskFree, size: v.Disk, minFree: d.cfg.MinFreeBytes, snapshot: v.DiskSnapshot, step: v.DiskStep}
-			rooms = append(rooms, roomOn(id, reported))
+		switch v, up := c.cfg.Mesh.View(id); {
+		case !up:
+		case v.Knows >= fsm.DiskNeeds:
+			rooms = append(rooms, roomOn(id, diskSpace{v.DiskFree, v.Disk, own.minFree, v.DiskSnapshot, v.DiskStep}))
+		default: // Its next snapshot may need all of its reserve, so it has no margin.
+			estimated := roomOn(id, diskSpace{v.DiskFree, v.Disk, own.minFree, own.snapshot, own.step})
+			estimated.margin = newMargin(0, 0)
+			rooms = append(rooms, estimated)
 		}
 	}
 	slices.SortStableFunc(rooms, func(a, b diskRoom) int { return cmp.Compare(b.bytes, a.bytes) })

@@ -79,7 +79,7 @@ const (
 	CodeCoalescingNeedsTarget Code = 58 // the settings would have Coalesce without a DeadLetterQueue
 
 	CodeStalePermit Code = 59 // a document has changed since a node allowed the request; see [Permit]
-	CodeCatchingUp  Code = 60 // overdue expiries, or the progress that a purge removes, must go first; the command should be proposed again
+	CodeCatchingUp  Code = 60 // overdue expiries must be applied first; the command changed nothing, and should be proposed again
 	CodeNotDelayed  Code = 61 // the message to run now is leased or has failed
 
 	CodeCallForgotten Code = 62 // the machine cannot tell whether an earlier attempt of the [Call] was stored; this one was not

@@ -13,8 +13,7 @@
 //   - Each batch cleans up a bounded amount of expired state. No result depends on how far that cleanup has
 //     progressed, because commands check expiry times themselves. A batch's commands may clean up only so
 //     much for that. Beyond it, a receive returns no message, and any other command that needs more changes
-//     nothing and returns [CodeCatchingUp], so that its node proposes it again. So does a purge with too
-//     much progress to remove at once, except that it has removed a part of that.
+//     nothing and returns [CodeCatchingUp], so that its node proposes it again.
 //   - A remembered deduplication key maps to exactly one message number until the key's window ends or the
 //     window setting changes. What happens to the message does not matter.
 //   - A channel's claim on a key ends only through a command from the claim's owner, or through the passing

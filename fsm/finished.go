@@ -104,6 +104,11 @@ func (a *archive) get(number uint64) (Finished, bool) {
 	return finishedIn(&r, text), true
 }
 
+func (a *archive) has(number uint64) bool {
+	_, ok := a.rows.Get(table.Key{First: number}, new(finishedRow))
+	return ok
+}
+
 func finishedIn(r *finishedRow, text string) Finished {
 	var group Fingerprint
 	binary.BigEndian.PutUint64(group[:8], r[8])

@@ -7,7 +7,7 @@ import "github.com/spoolraft/spoolraft/fsm/internal/table"
 type outputs struct {
 	pool      pool                             // by output number, with the message's number in the column poolOwner
 	numbers   table.Table[[4]uint64, struct{}] // a message's number, and that of its output
-	ofStored  table.Table[[2]uint64, struct{}] // the numbers of the messages in numbers that are still in the queue
+	unended   table.Table[[2]uint64, struct{}] // the messages in numbers that have no row: stored ones, and see [queue.firstPurgedProgress]
 	dataBytes uint64
 	content   uint64 // the sum of the outputs' digests
 }
@@ -24,7 +24,7 @@ func newOutputs() outputs { return outputs{pool: pool{payloads: newPayloadStore(
 
 // fork returns a copy that can change while o stays as it is.
 func (o *outputs) fork(epoch uint64) outputs {
-	return outputs{pool{o.pool.payloads.fork(epoch), o.pool.rows.Fork(epoch)}, o.numbers.Fork(epoch), o.ofStored.Fork(epoch), o.dataBytes, o.content}
+	return outputs{pool{o.pool.payloads.fork(epoch), o.pool.rows.Fork(epoch)}, o.numbers.Fork(epoch), o.unended.Fork(epoch), o.dataBytes, o.content}
 }
 
 func outputDigest(r *poolRow) uint64 {
@@ -44,8 +44,8 @@ func (o *outputs) find(message uint64) (number uint64, x payloadLayout, ok bool)
 // addOutput stores an output for a message that has none. Its number must be the highest so far.
 func (q *queue) addOutput(number, message uint64, atMs int64, x payloadLayout, text string, placed *Placed) {
 	o := &q.archive.outputs
-	if q.messages.has(message) {
-		o.ofStored.Set(&[2]uint64{message}, struct{}{})
+	if !q.archive.has(message) {
+		o.unended.Set(&[2]uint64{message}, struct{}{})
 	}
 	r := newPoolRow(number, x, atMs)
 	r[poolOwner] = message
@@ -71,15 +71,19 @@ func (o *outputs) remove(message uint64) {
 }
 
 // noteDeparture says that a message leaves the queue, so its output is no longer a stored message's progress.
-func (o *outputs) noteDeparture(message uint64) { o.ofStored.Remove(table.Key{First: message}) }
+func (o *outputs) noteDeparture(message uint64) { o.unended.Remove(table.Key{First: message}) }
 
-// dropProgress removes the progress of at most limit stored messages, and reports whether none is left.
-func (o *outputs) dropProgress(limit int) bool {
-	for range min(limit, o.ofStored.Len()) {
-		first, _ := o.ofStored.MinKey()
-		o.remove(first.First)
+// firstPurgedProgress returns a message whose progress [OpPurge] has left to the sweep, with the time of that report.
+// The time is [never] if there is none. Such messages have lower numbers than all that are stored.
+func (q *queue) firstPurgedProgress() timed {
+	o := &q.archive.outputs
+	first, ok := o.unended.MinKey()
+	if !ok || q.messages.has(first.First) {
+		return timed{atMs: never}
 	}
-	return o.ofStored.Len() == 0
+	number, _, _ := o.find(first.First)
+	r, _ := o.pool.row(number)
+	return timed{int64(r[poolTime]), first.First}
 }
 
 // hasOutput reports whether the command's payload is a result or a progress report.

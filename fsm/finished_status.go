@@ -116,7 +116,7 @@ func (m *Machine) statusAt(spool string, id MessageID) Status {
 		s.Finished = f
 		s.ExpiresAtMs = f.KeptFromMs + q.archive.retentionMs
 	}
-	if number, layout, ok := q.archive.outputs.find(id.Message); ok {
+	if number, layout, ok := q.archive.outputs.find(id.Message); ok && s.Stage != StageGone {
 		s.HasOutput = true
 		s.outputID = MessageID{q.number + outputHolder, number}
 		s.Output, s.placed = q.archive.outputs.pool.payloads.get(number, layout)

@@ -62,27 +62,44 @@ func TestAStatusIsFoundByEachKindOfReference(t *testing.T) {
 	}
 }
 
-func TestAPurgeOfTheQueueLeavesResultsAndRemovesAnyAmountOfProgress(t *testing.T) {
-	const reporting = 10_001
+func TestOnePurgeOfTheQueueLeavesResultsAndRemovesAnyAmountOfProgress(t *testing.T) {
+	const reporting = 30_000
 	r := newResultRig(t)
 	finished := r.ok(send("q", "first"))
 	r.ok(ackWith(r.ok(recv("q")), "31 rows"))
-	for range reporting {
-		r.ok(send("q", "x"))
+	reporter := func() fsm.Ref {
+		sent := r.ok(send("q", "x"))
 		report := withLease(fsm.OpReport, r.ok(recv("q")))
 		report.Payload = "50%"
 		r.ok(report)
+		return fsm.Ref{ID: sent.ID}
 	}
-	purge := fsm.Command{Op: fsm.OpPurge, Queue: "q"}
-	if first := r.do(purge); first.Code != fsm.CodeCatchingUp {
-		t.Fatalf("the first attempt got the code %d", first.Code)
+	var purged fsm.Ref
+	for range reporting {
+		purged = reporter()
 	}
-	r.ok(purge)
-	if s := r.m.Status(fsm.DefaultSpool, fsm.Ref{ID: finished.ID}); s.Stage != fsm.StageSucceeded || s.Output != "31 rows" {
-		t.Errorf("the finished message has the status %s", show(s))
+	r.ok(fsm.Command{Op: fsm.OpPurge, Queue: "q"})
+	later := reporter()
+	if dueMs, ok := r.m.NextDueMs(); !ok || dueMs > r.nowMs {
+		t.Fatal("the sweep has no progress left to remove")
 	}
-	if got := r.stats("q"); got.Total != 0 || got.Finished != 1 || got.OutputBytes != uint64(len("31 rows")) {
-		t.Errorf("the queue has %s", show(got))
+	original := r.m
+	r.restore()
+	for name, m := range map[string]*fsm.Machine{"the machine": original, "its snapshot": r.m} {
+		if s := m.Status(fsm.DefaultSpool, purged); s.Stage != fsm.StageGone || s.HasOutput {
+			t.Errorf("in %s, a purged message has the status %s", name, show(s))
+		}
+		fsm.SetSweepLimit(m, reporting)
+		m.Apply(m.AppliedIndex()+1, fsm.Batch{NowMs: r.nowMs})
+		for ref, want := range map[fsm.Ref]string{{ID: finished.ID}: "31 rows", later: "50%"} {
+			if s := m.Status(fsm.DefaultSpool, ref); s.Output != want {
+				t.Errorf("in %s, a message has the status %s, want the output %q", name, show(s), want)
+			}
+		}
+		r.m = m
+		if got := r.unswept("q"); got.Total != 1 || got.Finished != 1 || got.OutputBytes != uint64(len("31 rows"+"50%")) {
+			t.Errorf("in %s, the queue has %s", name, show(got))
+		}
 	}
 }
 

@@ -3,7 +3,7 @@ package fsm
 // Some commands need exact counts, or change what it means to expire. The expiries that are overdue must be
 // applied first, and after an outage or a lowered retention there can be millions. The machine applies a
 // bounded number. If more remain, the command changes nothing and gets [CodeCatchingUp], and its node proposes
-// it again. Only that command waits, and all others go on between its attempts. [Machine.purge] also uses that code.
+// it again. Only that command waits, and all others go on between its attempts.
 //
 // The commands themselves still apply whatever is overdue, which is how they work before log version
 // [BoundedWork]. From that version on, they find nothing left.

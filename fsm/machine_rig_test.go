@@ -118,6 +118,12 @@ func fill(t *testing.T, b *fsm.Builder, image *fsm.Image) {
 		for x := range q.Messages() {
 			check(b.AddMessage(x))
 		}
+		for f := range q.Finished() {
+			check(b.AddFinished(f))
+		}
+		for r := range q.Outputs() {
+			check(b.AddOutput(r))
+		}
 		for c := range q.Claims() {
 			check(b.AddClaim(c))
 		}

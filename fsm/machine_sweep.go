@@ -15,6 +15,7 @@ const (
 	windowEnds
 	attemptWindowEnds
 	resultEnds
+	progressIsPurged
 	restartContinues // not an expiry, but likewise work that no result waits for; see [Restart]
 )
 
@@ -45,6 +46,9 @@ func (q *queue) nextDue() expiry {
 		if atMs := q.archive.firstToExpire().atMs; atMs < next.atMs {
 			next = expiry{atMs, resultEnds}
 		}
+		if atMs := q.firstPurgedProgress().atMs; atMs < next.atMs {
+			next = expiry{atMs, progressIsPurged}
+		}
 	}
 	return next
 }
@@ -74,6 +78,8 @@ func (q *queue) sweep(nowMs int64, limit int) int {
 			q.invocations.pop()
 		case resultEnds:
 			q.archive.forget(q.archive.firstToExpire().number)
+		case progressIsPurged:
+			q.archive.outputs.remove(q.firstPurgedProgress().number)
 		case restartContinues:
 			q.continueRestart()
 		}

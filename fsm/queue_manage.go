@@ -137,10 +137,8 @@ func (m *Machine) deleteQueue(sp *spool, c *Command) Result {
 
 // purge discards a queue's messages and deduplication keys. Some messages may be past their expiry but not
 // yet removed. purge expires those first, so that the totals count them as expired rather than discarded.
-// It then drops the remaining messages without iterating over them. Finished messages stay.
-//
-// Progress is stored among the results, so it is removed report by report. If one entry cannot remove all of it, the
-// messages stay until the node has proposed the purge often enough.
+// It then drops the remaining messages without iterating over them. Their progress is left to the sweep, and
+// finished messages stay.
 func (m *Machine) purge(sp *spool, c *Command) Result {
 	q, ok := m.find(sp, c.Queue)
 	switch {
@@ -148,13 +146,6 @@ func (m *Machine) purge(sp *spool, c *Command) Result {
 		return Result{Code: CodeQueueNotFound}
 	case c.UID != "" && c.UID != q.uid:
 		return Result{Code: CodeQueueReplaced, Queue: q.info()}
-	}
-	if q.keepsResults() {
-		droppedAll := q.archive.outputs.dropProgress(catchUpWork)
-		if !droppedAll {
-			m.done(sp, q)
-			return Result{Code: CodeCatchingUp}
-		}
 	}
 	q.tellAll()
 	q.clearKeys()

@@ -69,13 +69,22 @@ func (b *Builder) AddOutput(r OutputRecord) error {
 	}
 	all := &q.archive.outputs
 	last, _ := all.pool.rows.MaxKey()
-	_, isFinished := q.archive.get(r.Message)
 	_, _, isSecond := all.find(r.Message)
 	isNew := last.First < r.Text.Number && r.Text.Number <= q.outputCount && !isSecond
-	hasMessage := isFinished || q.messages.has(r.Message)
+	hasMessage := q.archive.has(r.Message) || q.messages.has(r.Message) || q.mayHavePurged(r.Message)
 	if !isNew || !hasMessage || !r.Text.fits() || r.Text.Saved > 0 || r.Text.CreatedAtMs > b.m.nowMs {
 		return fmt.Errorf("output %d of queue %d is invalid or out of order", r.Text.Number, q.number)
 	}
 	q.addOutput(r.Text.Number, r.Message, r.Text.CreatedAtMs, b.storedOf(&r.Text), r.Text.Payload, r.Text.Placed)
 	return nil
+}
+
+// mayHavePurged reports whether the queue has had a message, and has none that is as old.
+func (q *queue) mayHavePurged(number uint64) bool {
+	firstStored := q.nextMessage
+	q.messages.ascend(0, func(first uint64, _ message) bool {
+		firstStored = first
+		return false
+	})
+	return q.issued(number) && number < firstStored
 }

@@ -344,7 +344,7 @@ func follows(kind, last byte) bool {
 	case recordFinished:
 		return last == recordQueue || last == recordMessage || last == recordFinished
 	case recordOutput:
-		return last == recordMessage || last == recordFinished || last == recordOutput
+		return last == recordQueue || last == recordMessage || last == recordFinished || last == recordOutput
 	}
 	if last == recordTopic || last == recordFinished || last == recordOutput {
 		// Any kind of record that may follow a deduplication key's record (recordClaim) may also follow these.

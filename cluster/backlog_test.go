@@ -92,7 +92,7 @@ func TestASnapshotDoesNotEnlargeTheDiskReserve(t *testing.T) {
 		c := newCluster(t, 1, func(name string, cfg *Config) {
 			inMemory(4<<20)(name, cfg)
 			cfg.tuning.snapshotBytes = 1 << 40
-			cfg.tuning.diskSpace = func(string) (uint64, uint64, error) { return 1 << 40, 1 << 20, nil } // Only snapshots set the reserve.
+			cfg.tuning.diskSpace = func(string) (uint64, uint64, error) { return 1 << 40, 0, nil } // Only snapshots set the reserve.
 		})
 		n := c.leader()
 		reserveAfterSnapshot := func() uint64 {

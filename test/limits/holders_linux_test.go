@@ -45,6 +45,7 @@ func TestSmallQueuesWorkBesideLargeOnes(t *testing.T) {
 		{"one fills the memory", "memory", 64, 2048, 1, 1000, 8},
 		{"one fills the disk", "disk", 256, 1024, 1, 16, 64 << 10},
 		{"one fills a small disk", "disk", 256, 384, 1, 16, 64 << 10},
+		{"one fills a small disk beside much memory", "disk", 4096, 600, 1, 16, 64 << 10},
 		{"ten fill the memory", "memory", 64, 2048, 10, 1000, 8},
 		{"ten fill the disk", "disk", 256, 1024, 10, 16, 64 << 10},
 		{"ten fill a small disk", "disk", 256, 384, 10, 16, 64 << 10},
@@ -90,6 +91,9 @@ func (n *neighbors) test() {
 
 	before := n.passed.Load()
 	n.checkRetries(*besideFor / 2)
+	if n.resource == "disk" {
+		n.passLargeMessage(spools[1])
+	}
 	n.checkPeaks()
 	lost := n.killLeader()
 	time.Sleep(*besideFor / 4)
@@ -118,6 +122,17 @@ func (n *neighbors) checkRetries(d time.Duration) {
 	if atFirst > 20*smallQueues || retried > passed/20 {
 		n.t.Error("the small queues needed too many retries")
 	}
+}
+
+// passLargeMessage sends a megabyte to an empty queue, and removes it again.
+func (n *neighbors) passLargeMessage(api *client.Client) {
+	_, err := api.CreateQueue(n.t.Context(), "documents", client.Settings{})
+	n.must(err)
+	_, err = api.Send(n.t.Context(), "documents", client.Message{Payload: []byte(filler.Text(1_000_000))})
+	n.must(err)
+	deliveries, err := api.ReceiveBatch(n.t.Context(), "documents", 1, 0)
+	n.must(err)
+	n.must(ackAll(n.t.Context(), api, deliveries))
 }
 
 // watch counts what the small queues do in the given time.

@@ -11,6 +11,7 @@ const MinRewriteBytes = 32 << 20
 // PayloadMark records a node's payload counters at one moment.
 type PayloadMark struct {
 	inMemory int64
+	placed   int64
 	applied  int64 // the total bytes of the payloads applied so far
 	copies   int64 // see [fsm.Machine.CopyBytes]
 	written  int64 // see [backlog.Store.Written]
@@ -21,14 +22,16 @@ type PayloadMark struct {
 func (r *Replica) PayloadMark() PayloadMark {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	return PayloadMark{int64(r.m.PayloadSizes().InMemory), r.payloadBytes.Load(), r.m.CopyBytes(), r.cfg.Payloads.Written(), r.copied}
+	sizes := r.m.PayloadSizes()
+	return PayloadMark{int64(sizes.InMemory), int64(sizes.Placed), r.payloadBytes.Load(), r.m.CopyBytes(), r.cfg.Payloads.Written(), r.copied}
 }
 
 // SnapshotBytes estimates the size of a snapshot at m, from the size of the one at earlier and the growth of
 // the log since. The log has a publish once, but a snapshot has a record for each copy. Before log version
-// [fsm.SharedPayloads], it also has the payload of each.
+// [fsm.SharedPayloads], it also has the payload of each. It has no payload that has moved to a file.
 func (m PayloadMark) SnapshotBytes(earlier PayloadMark, size, grown int64) int64 {
-	bytes := size + max(grown, m.inMemory-earlier.inMemory) + max(m.copies-earlier.copies, 0)
+	moved := min(max(m.placed-earlier.placed, 0), m.applied-earlier.applied, grown)
+	bytes := size + max(grown-moved, m.inMemory-earlier.inMemory) + max(m.copies-earlier.copies, 0)
 	return max(bytes, m.inMemory+m.copies)
 }
 

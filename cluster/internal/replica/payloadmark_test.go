@@ -21,3 +21,22 @@ func TestOnlyNewPayloadsCountAsSpilled(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyPayloadsThatHaveMovedToFilesAreLeftOutOfTheNextSnapshot(t *testing.T) {
+	const size, grown = 1000, 500
+	earlier := PayloadMark{placed: 5000}
+	for name, c := range map[string]struct {
+		mark PayloadMark
+		want int64
+	}{
+		"all stay in memory":       {PayloadMark{applied: 400, inMemory: 400, placed: 5000}, size + grown},
+		"most are spilled":         {PayloadMark{applied: 400, inMemory: 100, placed: 5300, written: 300}, size + grown - 300},
+		"files are compacted":      {PayloadMark{applied: 400, inMemory: 400, placed: 5000, written: 300}, size + grown},
+		"the backlog is consumed":  {PayloadMark{applied: 400, inMemory: 400, placed: 1000}, size + grown},
+		"a leader's files come in": {PayloadMark{placed: 9000, written: 4000}, size + grown},
+	} {
+		if got := c.mark.SnapshotBytes(earlier, size, grown); got != c.want {
+			t.Errorf("%s: %d bytes, want %d", name, got, c.want)
+		}
+	}
+}

@@ -71,13 +71,29 @@ test("a queue without results ignores a return value, also if it loses the setti
 
 test("a result is stored although the next handler blocks the event loop", async (t) => {
   const { client } = await withQueue(t, KEEPS);
-  const sent = await client.sendBatch("q", Array(6).fill({ payload: "x" }));
-  const handler = ({ id }) => {
+  const sent = await client.sendBatch(
+    "q",
+    [1, 1, 1, 100, 100, 100].map((payload) => ({ payload })),
+  );
+  const handler = ({ id, data }) => {
     block(70); // The engine looks at its jobs more often.
-    return id;
+    return id.repeat(data);
   };
   startWorker(t, client, "q", handler, { concurrency: 3 });
-  for (const { id, text } of await client.waitAll(sent)) assert.equal(text, id);
+  for (const [i, { id, text }] of (await client.waitAll(sent)).entries()) assert.equal(text, id.repeat(i < 3 ? 1 : 100));
+});
+
+test("neighboring jobs keep results of every small size", async (t) => {
+  const { client } = await withQueue(t, KEEPS);
+  const sizes = Array.from({ length: 600 }, (_, size) => size);
+  const resultOf = (size) => String.fromCharCode(65 + (size % 26)).repeat(size);
+  const sent = await client.sendBatch(
+    "q",
+    sizes.map((payload) => ({ payload })),
+  );
+  startWorker(t, client, "q", ({ data }) => resultOf(data), { concurrency: 50 });
+  const texts = (await client.waitAll(sent)).map(({ text }) => text);
+  assert.deepEqual(texts, sizes.map(resultOf));
 });
 
 test("middleware sees a result, and one that fails its job", async (t) => {

@@ -39,6 +39,7 @@ import {
   newBoard,
   type Plan,
   pack,
+  pinnedResult,
   Stage,
   type ToEngine,
   type Verdict,
@@ -361,7 +362,7 @@ export class Engine {
     this.#prefetch.noteResponse(items.length, count);
     const atOnce = Math.min(count, this.#idle);
     this.#occupying += items.length;
-    const board = newBoard(items.length);
+    const board = newBoard(items.length, maxResultBytes !== undefined);
     const offer = { ...board, at: now(), queueBackoff, aloneMs };
     const firstJob = this.#nextJob;
     for (const [index, { id, retries }] of items.entries()) {
@@ -504,7 +505,7 @@ export class Engine {
     running.delete(job);
     if (verdict.op === "ack") {
       this.#freeSlot(job, job.offer.succeededAt[job.index]);
-      await this.#settle(job, verdict);
+      await this.#settle(job, { op: "ack", output: verdict.output ?? pinnedResult(job.offer, job.index) });
     } else {
       await this.#settleUnsuccessful(job, verdict);
       this.#freeSlot(job, timeOrigin + now());

@@ -51,7 +51,7 @@ function encodeResult(value: unknown, maxBytes: number): Uint8Array {
   if (bytes.length > maxBytes) {
     throw new PermanentError(`The result is too large: it has ${bytes.length} bytes, and the limit is ${maxBytes}.`);
   }
-  return new Uint8Array(bytes); // A small Buffer would take its whole pool to the other thread.
+  return bytes;
 }
 
 /** Runs a handler, and never rejects. */

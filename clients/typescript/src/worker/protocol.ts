@@ -11,7 +11,7 @@ export const CANCEL_GRACE = 2000;
 /**
  * The stage of each job is in shared memory, where the engine can read it while the application's event loop is
  * blocked. A job leaves `offered` by an atomic exchange, so it is either started or withdrawn, and never both. A
- * job with a result never becomes `succeeded`, because the engine would ack it without that result.
+ * job with a result becomes `succeeded` only if that is on the board, because the engine would ack it without.
  */
 export const Stage = { offered: 0, started: 1, succeeded: 2, withdrawn: 3 } as const;
 
@@ -36,7 +36,7 @@ export interface Verdict {
   delayMs?: number;
   /** How long the job keeps its slot before it is settled. */
   holdMs?: number;
-  /** The result of an ack. */
+  /** The result of an ack, unless it is on the board. */
   output?: Uint8Array;
 }
 
@@ -59,9 +59,11 @@ export interface Board {
   /** When each job had a slot and was past the gate, and when its handler succeeded. The stage says whether they are set. */
   takenAt: Float64Array;
   succeededAt: Float64Array;
+  /** It has a slot for each job's result, and is absent if the queue keeps none. */
+  results?: Uint8Array;
 }
 
-export function newBoard(jobs: number): Board {
+export function newBoard(jobs: number, keepsResults: boolean): Board {
   const column = Float64Array.BYTES_PER_ELEMENT * jobs;
   const memory = new SharedArrayBuffer(4 * column);
   return {
@@ -70,7 +72,25 @@ export function newBoard(jobs: number): Board {
     leaseEnds: new Float64Array(memory, column, jobs),
     takenAt: new Float64Array(memory, 2 * column, jobs),
     succeededAt: new Float64Array(memory, 3 * column, jobs),
+    results: keepsResults ? new Uint8Array(new SharedArrayBuffer(RESULT_SLOT * jobs)) : undefined,
   };
+}
+
+// The first byte of a slot says where its result ends, and is 0 if it has none.
+const RESULT_SLOT = 255;
+
+/** Puts a job's result on the board, and reports whether it fits there. */
+export function pinResult({ results }: Board, index: number, result: Uint8Array): boolean {
+  if (!results || result.length >= RESULT_SLOT) return false;
+  const slot = index * RESULT_SLOT;
+  results[slot] = 1 + result.length;
+  results.set(result, slot + 1);
+  return true;
+}
+
+export function pinnedResult({ results }: Board, index: number): Uint8Array | undefined {
+  const slot = index * RESULT_SLOT;
+  return results?.[slot] ? results.subarray(slot + 1, slot + results[slot]) : undefined;
 }
 
 export interface Offer {

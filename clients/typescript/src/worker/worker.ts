@@ -20,6 +20,7 @@ import {
   type FromEngine,
   type Offer,
   type Plan,
+  pinResult,
   Stage,
   type ToEngine,
   unpack,
@@ -222,6 +223,8 @@ export class Worker<P extends object = AnyPayloads, Q extends Name<P> = Name<P>>
     const result = await handle(this.#handler, delivery);
     if (result.op === "ack") {
       board.succeededAt[index] = timeOrigin + now();
+      const isPinned = result.output && pinResult(board, index, result.output);
+      if (isPinned) result.output = undefined;
       if (!result.output) Atomics.store(board.stages, index, Stage.succeeded);
       this.#slots?.free(job);
     }
@@ -254,7 +257,8 @@ export class Worker<P extends object = AnyPayloads, Q extends Name<P> = Name<P>>
     gate.leave();
     if (op === "ack") {
       if (output) {
-        this.#post({ type: "verdict", job, verdict: { op, output } }); // The next handler may block the event loop.
+        const copy = new Uint8Array(output); // A small Buffer would take its whole pool to the other thread.
+        this.#post({ type: "verdict", job, verdict: { op, output: copy } }); // The next handler may block the event loop.
       } else if (this.#succeeded.push(job) === 1) {
         setImmediate(() => this.#post({ type: "succeeded", jobs: this.#succeeded.splice(0) }));
       }

@@ -30,7 +30,7 @@ const takeBack = "If its consumer is gone, take the lease back. The job may then
 // remedies has the words that are the same for every queue with a cause.
 var remedies = map[fsm.Cause]struct{ label, advice string }{
 	fsm.CausePaused:            {"paused", "Resume the queue to deliver its messages."},
-	fsm.CauseDraining:          {"draining", "Consume or discard its messages."},
+	fsm.CauseDraining:          {"draining", "Consume or discard any messages, and let any kept results expire."},
 	fsm.CauseNoDeadLetterQueue: {"dead-letter queue missing", "Create the dead-letter queue again, or change the setting."},
 	fsm.CauseDeadLetterDrains:  {"dead-letter queue draining", "Create it again once it is gone, or change the setting."},
 	fsm.CauseFailed:            {"failed messages", "Read their reasons, and then recover or discard them."},

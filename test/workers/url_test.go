@@ -125,20 +125,25 @@ func retryAfter(t *testing.T, k kind, on target) {
 	}
 }
 
-// rejectedMessages checks that 422 fails a message at once, however many others have got it.
+// rejectedMessages checks that 422 fails a message at once, however many others have got it. Each message is posted once.
+// A worker that prefetches may also release a message that has waited, but only before it has posted that.
 func rejectedMessages(t *testing.T, k kind, on target) {
 	const messages = 50
-	s := newSite(t, k, on, client.Settings{})
 	var payloads []string
 	for i := range messages {
 		payloads = append(payloads, fmt.Sprint("invalid ", i))
 	}
-	s.send(payloads...)
-	worker := s.start("--concurrency", "4")
-	stats := s.await("all have failed", func(c client.Counts) bool { return c.Failed == messages })
-	worker.stop()
-	if requests := len(s.out.lines("start ")); requests != messages || stats.ReleasedTotal != 0 {
-		t.Errorf("after %d requests, the queue is %+v", requests, stats.Stats)
+	for _, prefetches := range []bool{true, false} {
+		s := newSite(t, k, on, client.Settings{})
+		s.send(payloads...)
+		worker := s.start("--concurrency", "4", fmt.Sprint("--no-prefetch=", !prefetches))
+		stats := s.await("all have failed", func(c client.Counts) bool { return c.Failed == messages })
+		worker.stop()
+		requests := len(s.out.lines("start "))
+		releasedNeedlessly := !prefetches && stats.ReleasedTotal != 0
+		if requests != messages || stats.NackedTotal != 0 || releasedNeedlessly {
+			t.Errorf("after %d requests, with prefetching %t, the queue is %+v", requests, prefetches, stats.Stats)
+		}
 	}
 }
 

@@ -133,7 +133,7 @@ type Result struct {
 	AtMs     int64    // the log time of a successful receive or lease renewal, or of a repeat with the same [Command.ReceiveKey]
 	Backoff  bool     // for a successful receive, or a repeat of it: whether the queue has a RetryBackoff
 	Suspect  bool     // for a receive with [Command.Guard], but not a repeat of it: whether it has leased a suspect
-	Keeps    bool     // for a successful receive, or a repeat of it: whether the queue keeps results
+	Keeps    bool     // for a successful send or receive, or a repeat of it: whether the queue keeps results
 	Envelope Envelope // OpReceive: see [Delivery]
 	Reason   string
 	Origin   *Origin

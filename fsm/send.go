@@ -4,11 +4,15 @@ package fsm
 // releases the quota of the acked message.
 type freed struct{ messages, dataBytes uint64 }
 
-func (m *Machine) send(sp *spool, c *Command) Result {
+func (m *Machine) send(sp *spool, c *Command) (r Result) {
 	if c.Call != nil {
-		return m.sendInCall(sp, c)
+		r = m.sendInCall(sp, c)
+	} else {
+		r = m.sendNew(sp, c)
 	}
-	return m.sendNew(sp, c)
+	q, exists := m.queues.Get(r.ID.Queue)
+	r.Keeps = exists && q.keepsResults() && !q.drained(m.nowMs)
+	return r
 }
 
 // sendNew applies a send without regard to its call.

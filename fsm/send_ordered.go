@@ -44,11 +44,12 @@ func (r *Result) Item(i int) Result {
 	case i == len(r.Sent):
 		refusal := *r
 		refusal.Sent, refusal.Targets = nil, nil
+		refusal.Keeps = false
 		return refusal
 	case r.Sent[i].Duplicate:
-		return Result{Code: CodeDuplicate, ID: r.Sent[i].ID}
+		return Result{Code: CodeDuplicate, ID: r.Sent[i].ID, Keeps: r.Keeps}
 	}
-	return Result{ID: r.Sent[i].ID, Sent: r.Sent[i : i+1]}
+	return Result{ID: r.Sent[i].ID, Sent: r.Sent[i : i+1], Keeps: r.Keeps}
 }
 
 // Copies returns how many queues a publish has reached, given its result or its [Result.Item].
@@ -84,6 +85,7 @@ func (o *Outcome) Extend(piece Outcome) {
 	}
 	piece.Result.Sent = append(o.Result.Sent, piece.Result.Sent...)
 	piece.Result.Targets = mergeTargets(o.Result.Targets, piece.Result.Targets)
+	piece.Result.Keeps = o.Result.Keeps || piece.Result.Keeps
 	*o = piece
 }
 
@@ -112,11 +114,14 @@ func (m *Machine) sendInOrder(sp *spool, c *Command) Result {
 	sends := c.Sends()
 	var sent []Sent
 	var targets []uint64
+	keeps := false
 	for i := range sends {
 		r := m.send(sp, &sends[i])
+		keeps = keeps || r.Keeps
 		if r.Code != CodeOK && r.Code != CodeDuplicate {
 			r.Sent = sent
 			r.Targets = targets
+			r.Keeps = keeps
 			return r
 		}
 		item := Sent{ID: r.ID, Duplicate: r.Code == CodeDuplicate}
@@ -126,5 +131,5 @@ func (m *Machine) sendInOrder(sp *spool, c *Command) Result {
 		sent = append(sent, item)
 		targets = mergeTargets(targets, r.Targets)
 	}
-	return Result{Sent: sent, Targets: targets}
+	return Result{Sent: sent, Targets: targets, Keeps: keeps}
 }

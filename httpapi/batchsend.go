@@ -11,8 +11,8 @@ import (
 // sendBatch stores messages in the queue that the URL path names, or publishes them to the topic that it
 // names.
 func sendBatch(c *request) *problem {
-	if c.query.handle && !c.loadSealer() {
-		return problemNoState
+	if p := c.prepareSendTokens(); p != nil {
+		return p
 	}
 	encoding := batch.ForContentType(c.r.Header["Content-Type"])
 	items, p := decodeItems(c, encoding.DecodeSends)
@@ -31,12 +31,9 @@ func sendBatch(c *request) *problem {
 	}
 	b := c.planSends(items, &call)
 	reportsCopies := c.topic != "" && (b.ordered == nil || c.s.broker.Rules() >= fsm.OrderedCopies)
-	issuesTokens := c.issuesResultTokens()
 	return c.runBatch(b, encoding, func(item int, r *fsm.Result) batch.Result {
 		result := c.storedItem(r, reportsCopies)
-		if issuesTokens {
-			result.ResultToken = c.resultToken(r.ID)
-		}
+		result.ResultToken = c.resultTokenFor(r)
 		result.Handle = c.handleFor(r, call.name != nil && !items[item].Keyed)
 		return result
 	})

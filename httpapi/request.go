@@ -58,6 +58,7 @@ type request struct {
 	document string // the name of a channel, a connector or a schedule, or the id of an API key or a job
 
 	sealer       fsm.Sealer
+	hasSealer    bool
 	token        fsm.Token
 	send         input.Send // a send's options; also holds the delay of a nack or similar, or the deduplication key to search for
 	hasDelay     bool
@@ -296,9 +297,8 @@ func (c *request) readName(what, text string) (string, *problem) {
 // whether this node has one yet. A handler must call it before it proposes a command whose response
 // carries a token.
 func (c *request) loadSealer() bool {
-	var ok bool
-	c.sealer, ok = c.s.broker.Sealer()
-	return ok
+	c.sealer, c.hasSealer = c.s.broker.Sealer()
+	return c.hasSealer
 }
 
 // do proposes a command, and returns a problem if it failed or was rejected.

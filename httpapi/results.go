@@ -49,15 +49,35 @@ func (c *request) queueKeepsResults() (bool, *problem) {
 	return result.Queues[0].Settings.ResultRetentionSeconds > 0, nil
 }
 
-// issuesResultTokens reports whether the messages that the request has sent get result tokens. This node may not
-// know a new queue yet, and a token that is not needed does no harm.
-func (c *request) issuesResultTokens() bool {
-	if needsNoProof := c.key.Scopes&ScopeReceive != 0; needsNoProof || c.topic != "" {
-		return false
+// needsResultTokens reports whether the request's key can read the results of its sends only with result tokens.
+func (c *request) needsResultTokens() bool { return c.key.Scopes&ScopeReceive == 0 && c.topic == "" }
+
+// prepareSendTokens loads the sealer if the response to a send may carry a token. A node that has none yet still
+// forwards the sends that need none.
+func (c *request) prepareSendTokens() *problem {
+	if mayNeedSealer := c.query.handle || c.needsResultTokens(); !mayNeedSealer {
+		return nil
 	}
-	s := c.s.broker.QueueSettings(c.spool, c.queue)
-	mayKeep := s.ResultRetentionSeconds > 0 || s == fsm.Settings{}
-	return mayKeep && c.loadSealer()
+	switch loaded := c.loadSealer(); {
+	case loaded:
+		return nil
+	case c.query.handle:
+		return problemNoState
+	}
+	keeps, p := c.queueKeepsResults()
+	if keeps {
+		return problemNoState
+	}
+	return p
+}
+
+// resultTokenFor returns the result token of a stored send, or "" if its sender gets none. Only the result knows whether
+// the queue keeps results, because this node's state may be out of date.
+func (c *request) resultTokenFor(r *fsm.Result) string {
+	if !r.Keeps || !c.hasSealer || !c.needsResultTokens() {
+		return ""
+	}
+	return c.resultToken(r.ID)
 }
 
 func (c *request) resultToken(id fsm.MessageID) string {

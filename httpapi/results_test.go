@@ -255,6 +255,50 @@ func TestASenderReadsAndCancelsOnlyItsOwnMessages(t *testing.T) {
 	}
 }
 
+// staleBroker is a node that has not replayed its log as far as a queue's settings, or the cluster's secret.
+type staleBroker struct {
+	*localBroker
+	lacksSecret bool
+}
+
+func (b staleBroker) QueueSettings(string, string) fsm.Settings { return fsm.DefaultSettings() }
+
+func (b staleBroker) Sealer() (fsm.Sealer, bool) {
+	if b.lacksSecret {
+		return fsm.Sealer{}, false
+	}
+	return b.localBroker.Sealer()
+}
+
+func TestANodeThatIsBehindStoresNoSendWithoutItsResultToken(t *testing.T) {
+	const grouped = `{"items":[{"payload":""},{"payload":"","group":"g"},{"payload":"","group":"g"}]}`
+	for _, lacksSecret := range []bool{false, true} {
+		current, b := newDeliveryServer(t, keepsResults)
+		s := newTestServer(t, staleBroker{b, lacksSecret}, func(c *Config) { c.AnyKey, c.Keys = false, parseTestKeys(t) })
+		post := func(path, body string) *httptest.ResponseRecorder {
+			return do(s, "POST", path, body, "Authorization", "Bearer send-key")
+		}
+		if plain := post(deadQueue+"/send", ""); plain.Code != 201 || plain.Header().Get(headerResultToken) != "" {
+			t.Errorf("a send to a queue without results got %d with %v", plain.Code, plain.Header())
+		}
+		single := post(testQueue+"/send", "")
+		several := post(testQueue+"/send-batch", grouped)
+		if lacksSecret {
+			if stored := queueStats(t, current, testQueue).Total; single.Code != 503 || several.Code != 503 || stored != 0 {
+				t.Errorf("without the secret, the sends got %d and %d, and stored %d messages", single.Code, several.Code, stored)
+			}
+			continue
+		}
+		tokens := []string{single.Header().Get(headerResultToken)}
+		for _, item := range statusesIn(t, several) {
+			tokens = append(tokens, item.ResultToken)
+		}
+		if len(tokens) != 4 || slices.Contains(tokens, "") {
+			t.Errorf("the sends got the tokens %q", tokens)
+		}
+	}
+}
+
 func TestAKeyThatPeeksGetsTokensOnlyForItsOwnMessages(t *testing.T) {
 	s, _ := newDeliveryServer(t, keepsResults)
 	sendOne(t, s, headerDedupString, "theirs")

@@ -52,15 +52,15 @@ func (c *request) propose(command *fsm.Command) (fsm.Result, *problem) {
 // store proposes a command that stores the body as a message, and writes the response. A
 // duplicate gets 200 and the id of the original message.
 func (c *request) store(command *fsm.Command) *problem {
-	if c.query.handle && !c.loadSealer() {
-		return problemNoState
+	if p := c.prepareSendTokens(); p != nil {
+		return p
 	}
 	result, p := c.propose(command)
 	if p != nil {
 		return p
 	}
-	if c.issuesResultTokens() {
-		c.set(headerResultToken, c.resultToken(result.ID))
+	if token := c.resultTokenFor(&result); token != "" {
+		c.set(headerResultToken, token)
 	}
 	c.setMessageID(result.ID)
 	if handle := c.handleFor(&result, command.Call != nil && !command.Keyed); handle != "" {

@@ -421,6 +421,12 @@ func (m *Model) purge(c *fsm.Command) fsm.Result {
 }
 
 func (m *Model) send(c *fsm.Command) fsm.Result {
+	r := m.sendOrRepeat(c)
+	r.Keeps = slices.ContainsFunc(m.queues, func(q *queue) bool { return q.number == r.ID.Queue && q.keepsResults() })
+	return r
+}
+
+func (m *Model) sendOrRepeat(c *fsm.Command) fsm.Result {
 	if c.Call != nil {
 		return m.sendInCall(c)
 	}
@@ -441,10 +447,13 @@ func (m *Model) send(c *fsm.Command) fsm.Result {
 func (m *Model) sendInOrder(c *fsm.Command) fsm.Result {
 	var sent []fsm.Sent
 	var targets []uint64
+	keeps := false
 	for i := range c.Ordered.Sends {
 		r := m.send(&c.Ordered.Sends[i])
+		keeps = keeps || r.Keeps
 		if r.Code != fsm.CodeOK && r.Code != fsm.CodeDuplicate {
 			r.Sent, r.Targets = sent, targets
+			r.Keeps = keeps
 			return r
 		}
 		sent = append(sent, fsm.Sent{ID: r.ID, Duplicate: r.Code == fsm.CodeDuplicate})
@@ -461,7 +470,7 @@ func (m *Model) sendInOrder(c *fsm.Command) fsm.Result {
 			}
 		}
 	}
-	return fsm.Result{Sent: sent, Targets: targets}
+	return fsm.Result{Sent: sent, Targets: targets, Keeps: keeps}
 }
 
 // target returns the queue or topic that a send goes to. If the send is rejected, target returns nil and

@@ -84,6 +84,9 @@ It also takes a result token as the ID.`,
 		}
 		response := r.answer.body.Load().Bytes()
 		kept := r.keptStatuses(c.Context(), api, lookup, trail.Items)
+		if !follow {
+			trail.Items = slices.DeleteFunc(trail.Items, func(m client.Found) bool { return isGone(m) && hasStatus(kept, m.ID) })
+		}
 		switch {
 		case r.json:
 			return term.PrintJSON(c.OutOrStdout(), withStatuses(response, kept))
@@ -92,7 +95,7 @@ It also takes a result token as the ID.`,
 		case follow:
 			err = printTrail(c, lookup, trail, wide)
 		default:
-			err = printFound(c, trail.Items, wide, len(kept) > 0)
+			err = printFound(c, trail.Items, wide)
 		}
 		return cmp.Or(err, printStatuses(c.OutOrStdout(), kept, true))
 	})
@@ -135,14 +138,14 @@ const (
 	channelLimits = ". It finds a channel's key only if the channel still exists, has a single step, which enqueues or publishes, and uses the replicated store"
 )
 
-func printFound(c *cobra.Command, found []client.Found, wide, hasStatus bool) error {
+func printFound(c *cobra.Command, found []client.Found, wide bool) error {
 	if len(found) == 0 {
 		return exit.Failure{Err: errors.New(noSuchMessage + ". To search for publishes, moved messages and the keys of channels too, add --trail")}
 	}
 	if err := table(c.OutOrStdout(), foundRows(found, wide)); err != nil {
 		return err
 	}
-	if slices.ContainsFunc(found, isGone) && !hasStatus {
+	if slices.ContainsFunc(found, isGone) {
 		term.Notef(c.ErrOrStderr(), "to learn what became of a message that is gone, add --trail")
 	}
 	return nil

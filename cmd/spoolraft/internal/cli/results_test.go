@@ -123,6 +123,9 @@ func TestFindTellsEndingsApart(t *testing.T) {
 	s.ok("ack " + first.Lease)
 	s.prints("find --dedup-key a", "State succeeded Queue q Tenant acme Attempts 1 Created", "Finished")
 	s.prints("find "+first.StableID, "ID 2-1 State succeeded")
+	if text := s.ok("find 2-1"); strings.Contains(text, "gone") {
+		t.Errorf("a kept job is listed as gone:\n%s", text)
+	}
 	s.prints("find 2-1 --json", `"statuses":[{`, `"state":"succeeded"`)
 	s.exits(exit.Failed, "already ended", "", "cancel 2-1")
 

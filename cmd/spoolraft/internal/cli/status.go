@@ -28,6 +28,10 @@ func (r *remote) keptStatuses(ctx context.Context, api *client.Client, l client.
 	return kept
 }
 
+func hasStatus(kept []keptStatus, id string) bool {
+	return slices.ContainsFunc(kept, func(s keptStatus) bool { return s.ID == id })
+}
+
 // firstStages returns one id for each message, because a status follows the moves itself.
 func firstStages(l client.Lookup, found []client.Found) (ids []string) {
 	if len(found) == 0 && l.ID != "" {

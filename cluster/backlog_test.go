@@ -86,38 +86,39 @@ func drainExpecting(t *testing.T, c *testCluster, from, to int, payloadOf func(i
 	}
 }
 
-// A low disk causes a snapshot of the payloads in memory. If the reserve grew then, small queues would lose their room.
-func TestASnapshotDoesNotEnlargeTheDiskReserve(t *testing.T) {
-	virtual(t, func(t *testing.T) {
-		c := newCluster(t, 1, func(name string, cfg *Config) {
-			inMemory(4<<20)(name, cfg)
-			cfg.tuning.snapshotBytes = 1 << 40
-			cfg.tuning.diskSpace = func(string) (uint64, uint64, error) { return 1 << 40, 0, nil } // Only snapshots set the reserve.
-		})
-		n := c.leader()
-		reserveAfterSnapshot := func() uint64 {
-			if err := n.snapshots.Compact(); err != nil {
-				t.Fatal(err)
+// A low disk causes a snapshot. If that raised what the next one needs, small queues would lose their room.
+func TestASnapshotDoesNotEnlargeWhatTheNextOneNeeds(t *testing.T) {
+	for _, size := range []struct{ payload, count int }{{10_000, 300}, {1, 30_000}} {
+		runVirtual(t, fmt.Sprint(size.payload), func(t *testing.T) {
+			c := newCluster(t, 1, func(name string, cfg *Config) {
+				inMemory(4<<20)(name, cfg)
+				cfg.tuning.snapshotBytes = 1 << 40
+			})
+			n := c.leader()
+			needAfterSnapshot := func() int64 {
+				if err := n.snapshots.Compact(); err != nil {
+					t.Fatal(err)
+				}
+				return snapshotNeedOf(n)
 			}
-			return reserveOf(n)
-		}
-		send := plainSend("q")
-		send.Payload = filler.Text(10_000)
-		stockBacklogWith(t, c, 1000, func(int) string { return send.Payload })
-		n.replica.SpillBeforeSnapshot()
-		reserveAfterSnapshot()
-		sendCopies(t, n, send, 300)
-		before := reserveOf(n)
-		if after := reserveAfterSnapshot(); after > before+before/10 {
-			t.Errorf("the reserve grew from %d to %d bytes", before, after)
-		}
-	})
+			stockBacklogWith(t, c, 1000, func(int) string { return filler.Text(10_000) })
+			n.replica.SpillBeforeSnapshot()
+			needAfterSnapshot()
+			send := plainSend("q")
+			send.Payload = filler.Text(size.payload)
+			sendCopies(t, n, send, size.count)
+			before := snapshotNeedOf(n)
+			if after := needAfterSnapshot(); after > before+before/10 {
+				t.Errorf("the need grew from %d to %d bytes", before, after)
+			}
+		})
+	}
 }
 
-func reserveOf(n *Node) uint64 {
+func snapshotNeedOf(n *Node) int64 {
 	n.snapshots.Measure()
 	n.disk.Check()
-	return n.disk.ReservedBytes()
+	return n.capacity.Resources().DiskSnapshot
 }
 
 // A backlog on disk is delivered intact, also after a restart and by another leader. The disk

@@ -77,8 +77,9 @@ func withResource(t *testing.T, on string, test func(t *testing.T, h holders, on
 			if on == fsm.OnMemory {
 				u.setShare(n, 0.70+0.15*float64(percent)/100+1e-6)
 			} else {
+				n.disk.Check()
 				kept := int64(n.disk.ReservedBytes())
-				margin := (kept - max(n.disk.NextSnapshotBytes(), int64(n.replica.Shared().PayloadSizes().InMemory))*5/4) / 2
+				margin := kept - (holderMiB<<20+n.capacity.Resources().DiskSnapshot)/2
 				free.Store(kept - margin*percent/100)
 				n.disk.Check()
 			}

@@ -131,8 +131,8 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}
 	var payloads *backlog.Store
 	if err == nil {
-		_, diskSize, _ := cfg.tuning.diskSpace(cfg.DataDir) // [capacity.Disk] reports a disk that cannot be measured.
-		payloads, err = replica.OpenPayloads(cfg.DataDir, cfg.Memory, diskSize)
+		payloads, err = replica.OpenPayloads(cfg.DataDir, cfg.Memory)
+		payloads.FitDisk(cfg.tuning.minFreeBytes, func() (free, size uint64, err error) { return cfg.tuning.diskSpace(cfg.DataDir) })
 		n.store.Snapshots.Backlog = payloads
 		if wrap := cfg.tuning.WrapPayloads; wrap != nil {
 			payloads.WrapFiles(wrap)

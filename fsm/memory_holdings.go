@@ -61,7 +61,8 @@ const (
 	heldResultBytes   = 110
 	heldQueueBytes    = 7 << 10
 	heldReceiptBytes  = 40
-	snapshotItemBytes = 40 // a message, a kept result or a deduplication key
+	savedMessageBytes = 34 // in a snapshot, like a kept result
+	savedKeyBytes     = 28
 )
 
 func (m *Machine) holdingOf(q *queue) Holding {
@@ -82,13 +83,24 @@ func (m *Machine) holdingOf(q *queue) Holding {
 	if q.copies.Len() > 0 { // A shared payload counts for each queue that keeps it from being deleted.
 		payloads = min(used.dataBytes, payloads+m.shared.size.InMemory+m.shared.size.Placed)
 	}
-	h.Disk = int64(payloads + (used.messages+used.keys)*snapshotItemBytes)
+	h.Disk = int64(payloads + used.messages*savedMessageBytes + used.keys*savedKeyBytes)
 	return h
 }
 
 func (ch *channel) holding(name string) Holding {
 	keys, bytes := ch.claims.byKey.Len(), ch.claims.bytes()
-	return Holding{Holder: Holder{Kind: HolderChannel, Name: name}, Keys: uint64(keys), Memory: bytes, KeyMemory: bytes, Disk: int64(keys) * snapshotItemBytes}
+	return Holding{Holder: Holder{Kind: HolderChannel, Name: name}, Keys: uint64(keys), Memory: bytes, KeyMemory: bytes, Disk: int64(keys) * savedKeyBytes}
+}
+
+// RecordBytes estimates how much of a snapshot the messages, kept results and deduplication keys take, without payloads.
+func (m *Machine) RecordBytes() (bytes int64) {
+	for _, sp := range m.spools.Values() {
+		bytes += int64(sp.messages*savedMessageBytes + sp.keys*savedKeyBytes)
+	}
+	for _, ch := range m.channels.Values() {
+		bytes += int64(ch.claims.byKey.Len()) * savedKeyBytes
+	}
+	return bytes
 }
 
 // Holdings calls visit for every queue, topic and channel.
@@ -201,7 +213,7 @@ func (m *Machine) Outflow(nowMs int64, c *Command) (Holding, bool) {
 }
 
 func (q *queue) outflow(messages, dataBytes int64) Holding {
-	return Holding{Holder: Holder{HolderQueue, q.spool, q.name}, Memory: messages * heldMessageBytes, Disk: dataBytes + messages*snapshotItemBytes}
+	return Holding{Holder: Holder{HolderQueue, q.spool, q.name}, Memory: messages * heldMessageBytes, Disk: dataBytes + messages*savedMessageBytes}
 }
 
 // mayMove returns the most messages that an OpDeadLetter or an OpWork can move now.

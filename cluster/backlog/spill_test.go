@@ -75,3 +75,22 @@ func TestABacklogOnDiskGivesMemoryBack(t *testing.T) {
 		}
 	}
 }
+
+func TestASmallDiskLowersTheLimitOnlyIfThePayloadsFitOnIt(t *testing.T) {
+	const size, minFree = 16 << 20, 2 << 20
+	for lacking, spills := range map[uint64]bool{0: true, 1: false} {
+		m := stocked(t, 4<<20, strings.Repeat("x", 1<<16))
+		free := minFree + m.PayloadSizes().InMemory - lacking
+		s := newStore(t.TempDir(), 1<<30)
+		s.FitDisk(minFree, func() (uint64, uint64, error) { return free, size, nil })
+		if !s.MayBeFull(m) || s.Full(m) != spills {
+			t.Errorf("with %d bytes free, full is %t", free, s.Full(m))
+		}
+		if err := s.Relieve(m); err != nil {
+			t.Fatal(err)
+		}
+		if sizes := m.PayloadSizes(); (sizes.InMemory <= size/diskPart) != spills || (sizes.Placed > 0) != spills {
+			t.Errorf("with %d bytes free, the sizes are %+v", free, sizes)
+		}
+	}
+}

@@ -46,6 +46,7 @@ func TestSmallQueuesWorkBesideLargeOnes(t *testing.T) {
 		{"one fills the disk", "disk", 256, 1024, 1, 16, 64 << 10},
 		{"one fills a small disk", "disk", 256, 384, 1, 16, 64 << 10},
 		{"one fills a small disk beside much memory", "disk", 4096, 600, 1, 16, 64 << 10},
+		{"one fills a small disk with small messages", "disk", 4096, 512, 1, 1000, 100},
 		{"ten fill the memory", "memory", 64, 2048, 10, 1000, 8},
 		{"ten fill the disk", "disk", 256, 1024, 10, 16, 64 << 10},
 		{"ten fill a small disk", "disk", 256, 384, 10, 16, 64 << 10},

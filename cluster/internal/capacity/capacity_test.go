@@ -3,6 +3,7 @@ package capacity
 import (
 	"cmp"
 	"log/slog"
+	"math/rand/v2"
 	"testing"
 
 	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
@@ -39,9 +40,25 @@ func TestADiskIsLowBeforeItIsFull(t *testing.T) {
 		{"the next snapshot would not fit", 2 * gib, 2 * gib, true, false},
 	} {
 		free = step.free
-		d.Expect(step.snapshot, 0)
+		d.Expect(Expected{Snapshot: step.snapshot})
 		if d.Check(); d.Low() != step.low || d.Full() != step.full {
 			t.Errorf("%s: low is %v, and full is %v", step.why, d.Low(), d.Full())
+		}
+	}
+}
+
+// A snapshot uses up its growth, and enlarges the step. Neither may take the room of the small queues.
+func TestASnapshotOnALowDiskLeavesAMargin(t *testing.T) {
+	const minFree = 64 << 20
+	random := rand.New(rand.NewPCG(1, 2))
+	for range 1000 {
+		size := uint64(256<<20) << random.IntN(12)
+		snapshot := random.Int64N(int64(size / 3))
+		expected := Expected{Snapshot: snapshot, Growth: random.Int64N(snapshot + 1)}
+		lowAt := newDiskSpace(0, size, minFree, expected).kept
+		after := newDiskSpace(lowAt-uint64(expected.Growth), size, minFree, Expected{Snapshot: snapshot, Step: snapshot / 2})
+		if left := after.margin().left; left <= 0 || after.room() < minFree/2 {
+			t.Fatalf("on a disk of %d bytes, %+v leaves %d of the margin, and room for %d", size, expected, left, after.room())
 		}
 	}
 }
@@ -76,7 +93,7 @@ func TestEachDiskNeedsRoomOnlyForItsOwnSnapshot(t *testing.T) {
 	n.StartRaft(t, b, c)
 	disk := testDisk(t, &free)
 	m := NewMonitor(Config{Disk: disk, Replica: n.Replica, Raft: n.Raft, Mesh: n.Mesh, Log: n.Log})
-	disk.Expect(10*gib, 0)
+	disk.Expect(Expected{Snapshot: 10 * gib})
 	disk.Check()
 	for snapshot, fits := range map[int64]bool{0: true, 3 * gib: false} {
 		for _, id := range []member.ID{b, c} {

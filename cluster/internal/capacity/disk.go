@@ -29,8 +29,7 @@ type DiskConfig struct {
 type Disk struct {
 	cfg DiskConfig
 
-	snapshot  atomic.Int64 // an upper bound on the next snapshot's size
-	step      atomic.Int64 // bytes that one step of the compaction of payload files should be able to write
+	expected  atomic.Pointer[Expected]
 	unwritten atomic.Int64 // the payloads in memory, which a snapshot or a payload file will have to hold
 	full, low atomic.Bool
 	refuses   atomic.Bool // the disk reports free bytes that the node cannot use
@@ -50,6 +49,7 @@ type Disk struct {
 func NewDisk(cfg DiskConfig) *Disk {
 	d := &Disk{cfg: cfg, due: make(chan struct{}, 1), shrunk: make(chan struct{}, 1)}
 	d.space.Store(new(diskSpace))
+	d.expected.Store(new(Expected))
 	d.measureOldData()
 	if old := d.OldBytes(); old > 0 {
 		cfg.Log.Info("this node's "+diskspace.OldData(old), "dir", cfg.Dir)
@@ -69,7 +69,7 @@ func (d *Disk) Low() bool { return d.low.Load() }
 func (d *Disk) FreeBytes() uint64 { return d.space.Load().free }
 
 // ReservedBytes returns the size of the disk reserve (see [Disk.Low]) at the last check.
-func (d *Disk) ReservedBytes() uint64 { return d.space.Load().kept() }
+func (d *Disk) ReservedBytes() uint64 { return d.space.Load().kept }
 
 // LogBytes returns the size of the Raft log at the last check.
 func (d *Disk) LogBytes() int64 { return d.logBytes.Load() }
@@ -88,20 +88,17 @@ func (d *Disk) MeasureFree() (uint64, error) {
 	return free, err
 }
 
-// Expect sets the expected sizes of the next snapshot and of the next step of payload file compaction, so
-// that the disk reserve is large enough for both.
-func (d *Disk) Expect(snapshotBytes, stepBytes int64) {
-	d.snapshot.Store(snapshotBytes)
-	d.step.Store(stepBytes)
-}
+// Expect makes the disk reserve large enough for what the node is about to write.
+func (d *Disk) Expect(e Expected) { d.expected.Store(&e) }
 
 // NextSnapshotBytes returns the size of the next snapshot, as it was last passed to Expect.
-func (d *Disk) NextSnapshotBytes() int64 { return d.snapshot.Load() }
+func (d *Disk) NextSnapshotBytes() int64 { return d.expected.Load().Snapshot }
 
-// snapshotSpace returns the space that is set aside for the next snapshot.
-func (d *Disk) snapshotSpace() int64 {
-	next := max(d.snapshot.Load(), d.unwritten.Load())
-	return next + next/4
+// expectedNow is what was last passed to Expect, with a snapshot that holds at least the payloads that are in memory now.
+func (d *Disk) expectedNow() Expected {
+	e := *d.expected.Load()
+	e.Snapshot = max(e.Snapshot, d.unwritten.Load())
+	return e
 }
 
 // spend records the cost of applied commands. It asks for a check once they may have used a quarter of the
@@ -122,7 +119,7 @@ func signal(ch chan<- struct{}) {
 	}
 }
 
-// Spare returns the free space minus twice the disk reserve (see [diskSpace.kept]). The result may be negative.
+// Spare returns the free space minus twice the disk reserve (see [Disk.Low]). The result may be negative.
 // Old log entries that the node retains for a lagging member must fit into this spare space.
 func (d *Disk) Spare() int64 { return int64(d.FreeBytes()) - 2*int64(d.ReservedBytes()) }
 
@@ -144,7 +141,7 @@ const minStepBytes = 16 << 20
 // The fuller the disk, the more live data a file may hold and still be compacted: 50%, 75% or 95%.
 func (d *Disk) CompactionStep() backlog.Step {
 	free, kept := d.FreeBytes(), d.ReservedBytes()
-	space := int64(min(free, kept)) - d.snapshotSpace()
+	space := int64(min(free, kept)) - d.expectedNow().snapshotSpace()
 	step := backlog.Step{LivePercent: 50, Bytes: max((space-int64(d.cfg.MinFreeBytes))/2, min(space/2, minStepBytes))}
 	switch {
 	case free < kept+kept/4:
@@ -170,10 +167,10 @@ func (d *Disk) Check() {
 	if refuses {
 		free = 0
 	}
-	space := &diskSpace{free: free, size: size, minFree: d.cfg.MinFreeBytes, snapshot: d.snapshotSpace(), step: d.step.Load()}
-	d.space.Store(space)
+	space := newDiskSpace(free, size, d.cfg.MinFreeBytes, d.expectedNow())
+	d.space.Store(&space)
 	d.logBytes.Store(storage.DiskTaken(d.cfg.LogPath))
-	kept := space.kept()
+	kept := space.kept
 	if d.low.Load() {
 		d.low.Store(free < kept+kept/10) // The margin prevents flapping as log files are created and deleted.
 	} else {

@@ -1,11 +1,21 @@
 package capacity
 
+// Expected is what a node is about to write, in bytes.
+type Expected struct {
+	Snapshot int64 // the size of the next one
+	Growth   int64 // how much fuller the disk will be once that has replaced the last snapshot and the log
+	Step     int64 // what one step of the compaction of payload files should be able to write
+}
+
+// snapshotSpace returns the size of the next snapshot, with room for an error of the estimate.
+func (e Expected) snapshotSpace() int64 { return e.Snapshot + e.Snapshot/4 }
+
 // diskSpace is one measurement of a member's disk, with what that member must still write to it.
 type diskSpace struct {
 	free, size uint64
 	minFree    uint64 // see [DiskConfig.MinFreeBytes]
-	snapshot   int64  // the space that is set aside for the next snapshot
-	step       int64  // what one step of the compaction of payload files should be able to write
+	snapshot   int64  // see [Expected]
+	kept       uint64 // the size of the disk reserve
 }
 
 // A node must write a snapshot or compact its payload files before it can delete old files, so it keeps
@@ -16,18 +26,26 @@ const (
 	keptPart  = 4
 	// On a small disk, the reserve exceeds the minimum by at least 1/marginPart of the disk, for the small queues.
 	marginPart = 16
+	stepPart   = 16 // At most 1/stepPart of the disk is reserved for a step and the log that is written meanwhile.
 )
 
-// kept returns the size of the disk reserve. It covers log entries, one step of the compaction of payload files, and
-// a snapshot.
-func (s diskSpace) kept() uint64 {
+// newDiskSpace returns a measurement whose reserve covers log entries and all that is expected.
+func newDiskSpace(free, size, minFree uint64, e Expected) diskSpace {
+	s := diskSpace{free: free, size: size, minFree: minFree, snapshot: e.Snapshot}
+	forStep := min(uint64(2*e.Step), size/stepPart)
+	s.kept = max(s.leastKept(), minFree+uint64(e.snapshotSpace())+forStep) + uint64(e.Growth)
+	return s
+}
+
+// leastKept returns the part of the reserve that a snapshot does not change.
+func (s diskSpace) leastKept() uint64 {
 	bySize := min(keptBytes, max(s.size/keptPart, s.minFree+s.size/marginPart))
-	return max(bySize, s.minFree+uint64(s.snapshot+2*s.step))
+	return max(bySize, s.minFree+uint64(s.snapshot))
 }
 
 // room returns how much the commands under way may take. They must leave the space for a snapshot, and half of the
-// rest of the reserve.
-func (s diskSpace) room() int64 { return int64(s.free) - (int64(s.kept())+s.snapshot)/2 }
+// rest of [diskSpace.leastKept].
+func (s diskSpace) room() int64 { return int64(s.free) - (int64(s.leastKept())+s.snapshot)/2 }
 
 // untilCeiling is like [diskSpace.room], but also stops where a small disk is full.
 func (s diskSpace) untilCeiling() int64 { return min(s.room(), int64(s.free)-int64(s.minFree)) }
@@ -35,6 +53,6 @@ func (s diskSpace) untilCeiling() int64 { return min(s.room(), int64(s.free)-int
 // margin returns the margin, which begins where the disk becomes low.
 func (s diskSpace) margin() margin {
 	whenLow := s
-	whenLow.free = s.kept()
+	whenLow.free = s.kept
 	return newMargin(whenLow.untilCeiling(), s.untilCeiling())
 }

@@ -69,8 +69,8 @@ type Resources struct {
 
 	DiskRefuses bool `json:",omitempty"` // the disk refuses writes, although it reports free bytes
 
-	DiskSnapshot int64 `json:",omitempty"` // the space that the node sets aside for its next snapshot
-	DiskStep     int64 `json:",omitempty"` // the space that one step of compaction should be able to write
+	DiskSnapshot int64  `json:",omitempty"` // the expected size of the node's next snapshot
+	DiskReserve  uint64 `json:",omitempty"`
 }
 
 // PayloadStatus is what a node reports about the payloads that it lacks; see [backlog.Health].

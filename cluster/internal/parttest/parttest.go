@@ -41,7 +41,7 @@ const Self member.ID = "a/0000000000000001"
 func New(t testing.TB, onResults func(*raft.Log, *replica.Applied)) *Node {
 	t.Helper()
 	dir := t.TempDir()
-	payloads, err := replica.OpenPayloads(dir, nil, 0)
+	payloads, err := replica.OpenPayloads(dir, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

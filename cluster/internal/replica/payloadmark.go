@@ -12,6 +12,7 @@ const MinRewriteBytes = 32 << 20
 type PayloadMark struct {
 	inMemory int64
 	placed   int64
+	records  int64 // see [fsm.Machine.RecordBytes]
 	applied  int64 // the total bytes of the payloads applied so far
 	copies   int64 // see [fsm.Machine.CopyBytes]
 	written  int64 // see [backlog.Store.Written]
@@ -23,20 +24,23 @@ func (r *Replica) PayloadMark() PayloadMark {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	sizes := r.m.PayloadSizes()
-	return PayloadMark{int64(sizes.InMemory), int64(sizes.Placed), r.payloadBytes.Load(), r.m.CopyBytes(), r.cfg.Payloads.Written(), r.copied}
+	return PayloadMark{int64(sizes.InMemory), int64(sizes.Placed), r.m.RecordBytes(), r.payloadBytes.Load(), r.m.CopyBytes(), r.cfg.Payloads.Written(), r.copied}
 }
 
-// SnapshotBytes estimates the size of a snapshot at m, from the size of the one at earlier and the growth of
-// the log since. The log has a publish once, but a snapshot has a record for each copy. Before log version
-// [fsm.SharedPayloads], it also has the payload of each. It has no payload that has moved to a file.
+// SnapshotBytes estimates the size of a snapshot at m, from the size of the one at earlier. It adds the growth of the
+// log or that of the state, whichever is larger.
+//
+// The log has a publish once, but a snapshot has a record for each copy. It has no payload that has moved to a file.
 func (m PayloadMark) SnapshotBytes(earlier PayloadMark, size, grown int64) int64 {
 	moved := min(max(m.placed-earlier.placed, 0), m.applied-earlier.applied, grown)
-	bytes := size + max(grown-moved, m.inMemory-earlier.inMemory) + max(m.copies-earlier.copies, 0)
-	return max(bytes, m.inMemory+m.copies)
+	byLog := grown - moved + max(m.copies-earlier.copies, 0)
+	return max(size+max(byLog, m.GrownSince(earlier)), m.inMemory+m.copies)
 }
 
-// InMemory returns the size of the payloads that a snapshot at m would write.
-func (m PayloadMark) InMemory() int64 { return m.inMemory }
+// GrownSince estimates how much larger a snapshot at m would be than one at earlier, from the state alone.
+func (m PayloadMark) GrownSince(earlier PayloadMark) int64 {
+	return m.inMemory - earlier.inMemory + max(m.records-earlier.records, m.copies-earlier.copies, 0)
+}
 
 // ShrunkSince estimates how much smaller a snapshot at m would be than one at earlier.
 func (m PayloadMark) ShrunkSince(earlier PayloadMark) int64 {

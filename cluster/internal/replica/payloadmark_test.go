@@ -33,6 +33,7 @@ func TestOnlyPayloadsThatHaveMovedToFilesAreLeftOutOfTheNextSnapshot(t *testing.
 		"most are spilled":         {PayloadMark{applied: 400, inMemory: 100, placed: 5300, written: 300}, size + grown - 300},
 		"files are compacted":      {PayloadMark{applied: 400, inMemory: 400, placed: 5000, written: 300}, size + grown},
 		"the backlog is consumed":  {PayloadMark{applied: 400, inMemory: 400, placed: 1000}, size + grown},
+		"records exceed the log":   {PayloadMark{applied: 400, inMemory: 100, placed: 5300, records: 700}, size + 100 + 700},
 		"a leader's files come in": {PayloadMark{placed: 9000, written: 4000}, size + grown},
 	} {
 		if got := c.mark.SnapshotBytes(earlier, size, grown); got != c.want {

@@ -127,7 +127,7 @@ func (r *Replica) Apply(l *raft.Log) any {
 	r.schedules.add(r.m.ScheduleChanges(), responds)
 	onlySchedules := r.m.Revision() == revision+uint64(len(r.m.ScheduleChanges()))
 	overLimit := r.cfg.Payloads.Swamped(r.m)
-	if r.cfg.Payloads.Full(r.m) || r.m.Releasing() {
+	if r.cfg.Payloads.MayBeFull(r.m) || r.m.Releasing() {
 		r.wake()
 	}
 	err = r.checkCluster(r.m)

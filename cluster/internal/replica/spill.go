@@ -140,17 +140,9 @@ func (r *Replica) spilled(err error) bool {
 	return err == nil
 }
 
-// payloadsDiskPart limits the payloads in memory to 1/payloadsDiskPart of the disk. Every snapshot holds them, and the
-// next one must fit into the disk reserve beside the room for small queues.
-const payloadsDiskPart = 16
-
-// OpenPayloads opens the payload files in a data directory. The size of its disk is 0 if it is unknown.
-func OpenPayloads(dataDir string, memory *budget.Memory, diskSize uint64) (*backlog.Store, error) {
-	share := payloadsShare(memory.Limit())
-	if diskSize > 0 {
-		share = min(share, int64(diskSize/payloadsDiskPart))
-	}
-	return backlog.Open(filepath.Join(dataDir, storage.BacklogDir), share)
+// OpenPayloads opens the payload files in a data directory.
+func OpenPayloads(dataDir string, memory *budget.Memory) (*backlog.Store, error) {
+	return backlog.Open(filepath.Join(dataDir, storage.BacklogDir), payloadsShare(memory.Limit()))
 }
 
 // payloadsShare returns how many bytes of payloads a node with the given memory limit keeps in memory. The

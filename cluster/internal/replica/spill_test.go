@@ -20,7 +20,7 @@ func TestPayloadsAloneDoNotFillASmallNode(t *testing.T) {
 	t.Parallel()
 	const limit, payloadBytes = 64 << 20, 256 << 10
 	memory := budget.New(limit, func() int64 { return 0 })
-	payloads, err := OpenPayloads(t.TempDir(), memory, 0)
+	payloads, err := OpenPayloads(t.TempDir(), memory)
 	if err != nil {
 		t.Fatal(err)
 	}

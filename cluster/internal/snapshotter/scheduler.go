@@ -178,13 +178,8 @@ func (s *Scheduler) Measure() Growth {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	grown, placed := s.cfg.Store.Log.Bytes.Load()-s.last.log, s.placed()
-	// Reserve disk space for the next snapshot and for one compaction step, which copies the live payloads out
-	// of mostly unused files. Every step is followed by a snapshot, so many small steps would be expensive.
-	// Therefore allow for a step of half the last snapshot's size, or half the size of the payloads on disk if
-	// that is less. The cost of the snapshots then stays proportional to the bytes copied. The payloads in memory count
-	// already, or the reserve would grow with the snapshot that a low disk causes, and leave small queues no room.
 	payloads := s.cfg.Replica.PayloadMark()
-	s.cfg.Disk.Expect(payloads.SnapshotBytes(s.last.payloads, s.last.size, grown), min(max(s.last.size, payloads.InMemory()), placed)/2)
+	s.cfg.Disk.Expect(s.expected(payloads, grown, placed))
 	if begun := time.Now(); begun.After(s.nextSurvey) {
 		s.waste = s.cfg.Compactor.Survey(s.cfg.Replica.Shared(), s.cfg.Disk.CompactionStep())
 		s.nextSurvey = time.Now().Add(surveyPauseFactor * time.Since(begun))
@@ -206,6 +201,23 @@ func (s *Scheduler) Measure() Growth {
 		g.Limit = max(g.Limit, withHeaders(s.last.size, s.cfg.Store.Log.Entries.Load()-s.last.entries))
 	}
 	return g
+}
+
+// expected returns what the disk reserve must cover.
+//
+// A compaction step copies the live payloads out of mostly unused files. Every step is followed by a snapshot, so many
+// small steps would be expensive. A step should therefore be able to write half the last snapshot's size, or half the
+// size of the payloads on disk if that is less.
+//
+// Small messages take more of a snapshot than of the log, and about MinBytes of the log stay behind. A snapshot can
+// thus leave the disk fuller, and the one after it must still fit.
+func (s *Scheduler) expected(payloads replica.PayloadMark, grown, placed int64) capacity.Expected {
+	freedLog := max(grown-s.cfg.MinBytes, 0)
+	return capacity.Expected{
+		Snapshot: payloads.SnapshotBytes(s.last.payloads, s.last.size, grown),
+		Growth:   max(payloads.GrownSince(s.last.payloads)-freedLog, 0),
+		Step:     min(s.last.size, placed) / 2,
+	}
 }
 
 // slack returns how much disk space each reason for postponing a snapshot may cost.

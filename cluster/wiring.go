@@ -89,7 +89,7 @@ func (n *Node) wireLimits() {
 	})
 	n.disk = capacity.NewDisk(capacity.DiskConfig{
 		Dir: n.cfg.DataDir, LogPath: n.store.Log.Path, MinFreeBytes: t.minFreeBytes, Log: n.log,
-		Space: t.diskSpace, Borrowed: compactor.Borrowed, Refuses: n.store.RefusesWrites,
+		Space: t.diskSpace, Borrowed: compactor.Borrowed, Written: n.store.Snapshots.UnfinishedBytes, Refuses: n.store.RefusesWrites,
 	})
 	n.capacity = capacity.NewMonitor(capacity.Config{
 		Disk: n.disk, Memory: n.cfg.Memory, Replica: n.replica, Raft: n.raft, Mesh: n.mesh,

@@ -110,6 +110,15 @@ func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64,
 	return &SnapshotSink{sink, s, &raft.SnapshotMeta{ID: sink.ID(), Index: index, Term: term}, new(backlog.Files)}, nil
 }
 
+// UnfinishedBytes returns how much has been written of the snapshots that are in progress.
+func (s *snapshotStore) UnfinishedBytes() (bytes int64) {
+	begun, _ := filepath.Glob(filepath.Join(s.Dir, "*.tmp"))
+	for _, path := range begun {
+		bytes += DiskTaken(path)
+	}
+	return bytes
+}
+
 type SnapshotSink struct {
 	raft.SnapshotSink
 	store *snapshotStore

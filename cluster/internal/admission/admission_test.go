@@ -55,6 +55,7 @@ func newLeader(t *testing.T) *leader {
 
 	free := uint64(1 << 40)
 	disk := capacity.NewDisk(capacity.DiskConfig{
+		Written: func() int64 { return 0 },
 		LogPath: t.TempDir(), Log: n.Log, Borrowed: func() int64 { return 0 },
 		Space: func(string) (uint64, uint64, error) { return free, 1 << 40, nil },
 	})

@@ -19,7 +19,8 @@ const gib = 1 << 30
 func testDisk(t *testing.T, free *uint64) *Disk {
 	return NewDisk(DiskConfig{
 		LogPath: t.TempDir(), MinFreeBytes: 64 << 20, Log: slog.New(slog.DiscardHandler), Borrowed: func() int64 { return 0 },
-		Space: func(string) (uint64, uint64, error) { return *free, 100 * gib, nil },
+		Written: func() int64 { return 0 },
+		Space:   func(string) (uint64, uint64, error) { return *free, 100 * gib, nil },
 	})
 }
 
@@ -59,6 +60,24 @@ func TestASnapshotOnALowDiskLeavesAMargin(t *testing.T) {
 		after := newDiskSpace(lowAt-uint64(expected.Growth), size, minFree, Expected{Snapshot: snapshot, Step: snapshot / 2})
 		if left := after.margin().left; left <= 0 || after.room() < minFree/2 {
 			t.Fatalf("on a disk of %d bytes, %+v leaves %d of the margin, and room for %d", size, expected, left, after.room())
+		}
+	}
+}
+
+func TestASnapshotInProgressTakesNoRoomUpToItsExpectedSize(t *testing.T) {
+	const lowAt, expected = 11 * gib, 8 * gib
+	var written int64
+	free := uint64(lowAt)
+	d := testDisk(t, &free)
+	d.cfg.Written = func() int64 { return written }
+	d.Expect(Expected{Snapshot: expected})
+	d.Check()
+	before := d.space.Load().room()
+	for _, written = range []int64{gib, expected, expected + gib} {
+		free = lowAt - uint64(written)
+		d.Check()
+		if got, want := d.space.Load().room(), before-max(written-expected, 0); got != want {
+			t.Errorf("after %d bytes of the snapshot, the room is %d, want %d", written, got, want)
 		}
 	}
 }

@@ -133,9 +133,9 @@ func (c *Monitor) quorumsDisk() diskRoom {
 		switch v, up := c.cfg.Mesh.View(id); {
 		case !up:
 		case v.Knows >= fsm.DiskNeeds:
-			rooms = append(rooms, roomOn(id, diskSpace{v.DiskFree, v.Disk, own.minFree, v.DiskSnapshot, v.DiskReserve}))
+			rooms = append(rooms, roomOn(id, diskSpace{v.DiskFree, v.Disk, own.minFree, v.DiskReserve, v.DiskSnapshot, v.DiskWritten}))
 		default: // Its next snapshot may need all of its reserve, so it has no margin.
-			estimated := roomOn(id, diskSpace{v.DiskFree, v.Disk, own.minFree, own.snapshot, own.kept})
+			estimated := roomOn(id, diskSpace{v.DiskFree, v.Disk, own.minFree, own.kept, own.snapshot, 0})
 			estimated.margin = newMargin(0, 0)
 			rooms = append(rooms, estimated)
 		}

@@ -19,6 +19,7 @@ type DiskConfig struct {
 
 	Space    func(path string) (free, size uint64, err error) // measures the file system that holds a path
 	Borrowed func() int64                                     // returns the bytes that compaction occupies temporarily; see [backlog.Compactor.Borrowed]
+	Written  func() int64                                     // returns the bytes of the snapshot that is being written
 	Refuses  func() bool                                      // see [storage.Directory.RefusesWrites]; may be nil
 }
 
@@ -155,6 +156,7 @@ func (d *Disk) CompactionStep() backlog.Step {
 // Check measures the disk, and decides whether it is low or full.
 func (d *Disk) Check() {
 	defer d.measured.Store(d.spent.Load())
+	written := d.cfg.Written()
 	free, size, err := d.cfg.Space(d.cfg.Dir)
 	if err != nil {
 		d.cfg.Log.Warn("cannot measure the free disk space", "dir", d.cfg.Dir, "error", err)
@@ -168,6 +170,7 @@ func (d *Disk) Check() {
 		free = 0
 	}
 	space := newDiskSpace(free, size, d.cfg.MinFreeBytes, d.expectedNow())
+	space.written = min(written, space.snapshot)
 	d.space.Store(&space)
 	d.logBytes.Store(storage.DiskTaken(d.cfg.LogPath))
 	kept := space.kept

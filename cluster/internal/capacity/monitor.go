@@ -90,7 +90,7 @@ func (c *Monitor) Resources() mesh.Resources {
 	disk := c.cfg.Disk.space.Load()
 	return mesh.Resources{
 		Lacks: c.lacks(), Memory: c.cfg.Memory.Limit(), MemoryUsed: c.cfg.Memory.Used(), MemoryClients: c.cfg.Memory.Clients(),
-		Disk: disk.size, DiskFree: disk.free, DiskSnapshot: disk.snapshot, DiskReserve: disk.kept,
+		Disk: disk.size, DiskFree: disk.free, DiskReserve: disk.kept, DiskSnapshot: disk.snapshot, DiskWritten: disk.written,
 		DiskOld: c.cfg.Disk.OldBytes(), DiskRefuses: c.cfg.Disk.refuses.Load(),
 	}
 }

@@ -14,8 +14,9 @@ func (e Expected) snapshotSpace() int64 { return e.Snapshot + e.Snapshot/4 }
 type diskSpace struct {
 	free, size uint64
 	minFree    uint64 // see [DiskConfig.MinFreeBytes]
-	snapshot   int64  // see [Expected]
 	kept       uint64 // the size of the disk reserve
+	snapshot   int64  // see [Expected]
+	written    int64  // the part of that snapshot that is on the disk already
 }
 
 // A node must write a snapshot or compact its payload files before it can delete old files, so it keeps
@@ -45,7 +46,9 @@ func (s diskSpace) leastKept() uint64 {
 
 // room returns how much the commands under way may take. They must leave the space for a snapshot, and half of the
 // rest of [diskSpace.leastKept].
-func (s diskSpace) room() int64 { return int64(s.free) - (int64(s.leastKept())+s.snapshot)/2 }
+func (s diskSpace) room() int64 {
+	return int64(s.free) + s.written - (int64(s.leastKept())+s.snapshot)/2
+}
 
 // untilCeiling is like [diskSpace.room], but also stops where a small disk is full.
 func (s diskSpace) untilCeiling() int64 { return min(s.room(), int64(s.free)-int64(s.minFree)) }
@@ -54,5 +57,6 @@ func (s diskSpace) untilCeiling() int64 { return min(s.room(), int64(s.free)-int
 func (s diskSpace) margin() margin {
 	whenLow := s
 	whenLow.free = s.kept
+	whenLow.written = 0
 	return newMargin(whenLow.untilCeiling(), s.untilCeiling())
 }

@@ -69,8 +69,9 @@ type Resources struct {
 
 	DiskRefuses bool `json:",omitempty"` // the disk refuses writes, although it reports free bytes
 
-	DiskSnapshot int64  `json:",omitempty"` // the expected size of the node's next snapshot
 	DiskReserve  uint64 `json:",omitempty"`
+	DiskSnapshot int64  `json:",omitempty"` // the expected size of the node's next snapshot
+	DiskWritten  int64  `json:",omitempty"` // the part of that snapshot that is on the disk already
 }
 
 // PayloadStatus is what a node reports about the payloads that it lacks; see [backlog.Health].

@@ -80,7 +80,8 @@ test("a result is stored although the next handler blocks the event loop", async
     return id.repeat(data);
   };
   startWorker(t, client, "q", handler, { concurrency: 3 });
-  for (const [i, { id, text }] of (await client.waitAll(sent)).entries()) assert.equal(text, id.repeat(i < 3 ? 1 : 100));
+  const statuses = await client.waitAll(sent);
+  for (const [i, { id, text }] of statuses.entries()) assert.equal(text, id.repeat(i < 3 ? 1 : 100));
 });
 
 test("neighboring jobs keep results of every small size", async (t) => {

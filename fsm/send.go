@@ -10,8 +10,10 @@ func (m *Machine) send(sp *spool, c *Command) (r Result) {
 	} else {
 		r = m.sendNew(sp, c)
 	}
-	q, exists := m.queues.Get(r.ID.Queue)
-	r.Keeps = exists && q.keepsResults() && !q.drained(m.nowMs)
+	if r.Code == CodeDuplicate { // The repeat of a call may outlive its queue.
+		q, exists := m.queues.Get(r.ID.Queue)
+		r.Keeps = exists && q.keepsResults() && !q.drained(m.nowMs)
+	}
 	return r
 }
 
@@ -25,6 +27,7 @@ func (m *Machine) sendNew(sp *spool, c *Command) Result {
 		return r
 	}
 	r = m.enqueue(q, c)
+	r.Keeps = q.keepsResults()
 	m.doneLater(sp, q)
 	return r
 }

@@ -184,6 +184,7 @@ func (m *Machine) sendAttempt(sp *spool, c *Command) Result {
 	}
 	r := m.enqueue(q, &unkeyed)
 	r.Collision = first != 0
+	r.Keeps = q.keepsResults()
 	m.done(sp, q)
 	return r
 }

@@ -132,7 +132,10 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	var payloads *backlog.Store
 	if err == nil {
 		payloads, err = replica.OpenPayloads(cfg.DataDir, cfg.Memory)
-		payloads.FitDisk(cfg.tuning.minFreeBytes, func() (free, size uint64, err error) { return cfg.tuning.diskSpace(cfg.DataDir) })
+		payloads.FitDisk(cfg.tuning.minFreeBytes, func() (uint64, error) {
+			free, _, err := cfg.tuning.diskSpace(cfg.DataDir)
+			return free, err
+		})
 		n.store.Snapshots.Backlog = payloads
 		if wrap := cfg.tuning.WrapPayloads; wrap != nil {
 			payloads.WrapFiles(wrap)

@@ -20,7 +20,7 @@ func (s *Store) Full(m Machine) bool { return s.excess(m) > 0 }
 // MayBeFull is like [Store.Full], but does not measure the disk, and so never waits.
 func (s *Store) MayBeFull(m Machine) bool {
 	sizes := m.PayloadSizes()
-	return sizes.InMemory > s.memoryLimit(sizes) || s.disk.isExceededBy(sizes)
+	return sizes.InMemory > s.memoryLimit(sizes) || s.disk.mayBeExceededBy(sizes)
 }
 
 // workingBytes is how many bytes of payloads stay in memory beside a large backlog, so that the messages of
@@ -31,14 +31,6 @@ const workingBytes = 64 << 20
 // not a backlog that reaches the disk anyway. So every two bytes on disk lower the limit by one.
 func (s *Store) memoryLimit(sizes fsm.PayloadSizes) uint64 {
 	return max(s.most-min(s.most, sizes.Placed/2), min(s.most, workingBytes))
-}
-
-// limit returns how many bytes of payloads may be in memory.
-func (s *Store) limit(sizes fsm.PayloadSizes) uint64 {
-	if s.disk.isExceededBy(sizes) && s.disk.hasRoomFor(sizes) {
-		return min(s.memoryLimit(sizes), s.disk.most)
-	}
-	return s.memoryLimit(sizes)
 }
 
 // Swamped reports whether the payloads that m holds in memory exceed the hard limit of 1.5 times the
@@ -57,7 +49,7 @@ func (s *Store) Overflowed() bool { return s.overflowed.Swap(false) }
 // in memory, so that the next spill is not due at once.
 func (s *Store) excess(m Machine) int {
 	sizes := m.PayloadSizes()
-	if limit := s.limit(sizes); sizes.InMemory > limit {
+	if limit := min(s.memoryLimit(sizes), s.disk.limit(sizes)); sizes.InMemory > limit {
 		return int(sizes.InMemory - limit/4*3)
 	}
 	return 0

@@ -77,20 +77,35 @@ func TestABacklogOnDiskGivesMemoryBack(t *testing.T) {
 }
 
 func TestASmallDiskLowersTheLimitOnlyIfThePayloadsFitOnIt(t *testing.T) {
-	const size, minFree = 16 << 20, 2 << 20
+	const minFree = 12 << 20
 	for lacking, spills := range map[uint64]bool{0: true, 1: false} {
 		m := stocked(t, 4<<20, strings.Repeat("x", 1<<16))
 		free := minFree + m.PayloadSizes().InMemory - lacking
 		s := newStore(t.TempDir(), 1<<30)
-		s.FitDisk(minFree, func() (uint64, uint64, error) { return free, size, nil })
+		s.FitDisk(minFree, func() (uint64, error) { return free, nil })
 		if !s.MayBeFull(m) || s.Full(m) != spills {
 			t.Errorf("with %d bytes free, full is %t", free, s.Full(m))
 		}
 		if err := s.Relieve(m); err != nil {
 			t.Fatal(err)
 		}
-		if sizes := m.PayloadSizes(); (sizes.InMemory <= size/diskPart) != spills || (sizes.Placed > 0) != spills {
+		if sizes := m.PayloadSizes(); (sizes.InMemory <= free/diskPart) != spills || (sizes.Placed > 0) != spills {
 			t.Errorf("with %d bytes free, the sizes are %+v", free, sizes)
+		}
+	}
+}
+
+func TestTheLimitFollowsTheFreeDiskSpace(t *testing.T) {
+	var free uint64
+	s := newStore(t.TempDir(), 1<<40)
+	s.FitDisk(0, func() (uint64, error) { return free, nil })
+	for _, c := range []struct {
+		freeMiB, inMemoryMiB uint64
+		full                 bool
+	}{{160, 10, false}, {160, 11, true}, {80, 11, true}, {80, 6, true}, {80, 5, false}, {1600, 100, false}, {1600, 101, true}} {
+		free = c.freeMiB << 20
+		if got := s.Full(sized{sizes: fsm.PayloadSizes{InMemory: c.inMemoryMiB << 20}}); got != c.full {
+			t.Errorf("%+v: full is %t", c, got)
 		}
 	}
 }

@@ -24,7 +24,7 @@ type Store struct {
 	dir  string
 	home pinned.Dir // the parent of dir
 	most uint64
-	disk diskFit
+	disk *diskFit // nil if the disk sets no limit
 	fs   vfs.FS
 
 	// spilling is held while payloads are spilled, that is, moved from memory to disk. It is a channel because

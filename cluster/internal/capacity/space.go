@@ -38,7 +38,7 @@ func newDiskSpace(free, size, minFree uint64, e Expected) diskSpace {
 	return s
 }
 
-// leastKept returns the part of the reserve that a snapshot does not change.
+// leastKept returns the smallest reserve, which has no room for growth, compaction or an error of the estimate.
 func (s diskSpace) leastKept() uint64 {
 	bySize := min(keptBytes, max(s.size/keptPart, s.minFree+s.size/marginPart))
 	return max(bySize, s.minFree+uint64(s.snapshot))

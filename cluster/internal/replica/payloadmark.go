@@ -34,11 +34,17 @@ func (r *Replica) PayloadMark() PayloadMark {
 func (m PayloadMark) SnapshotBytes(earlier PayloadMark, size, grown int64) int64 {
 	moved := min(max(m.placed-earlier.placed, 0), m.applied-earlier.applied, grown)
 	byLog := grown - moved + max(m.copies-earlier.copies, 0)
-	return max(size+max(byLog, m.GrownSince(earlier)), m.inMemory+m.copies)
+	return max(size+max(byLog, m.grownSince(earlier)), m.inMemory+m.copies)
 }
 
-// GrownSince estimates how much larger a snapshot at m would be than one at earlier, from the state alone.
-func (m PayloadMark) GrownSince(earlier PayloadMark) int64 {
+// DiskGrowth estimates how much fuller the disk gets if a snapshot at m replaces the one at earlier, and frees the given
+// bytes of the log.
+func (m PayloadMark) DiskGrowth(earlier PayloadMark, freedLog int64) int64 {
+	return max(m.grownSince(earlier)-freedLog, 0)
+}
+
+// grownSince estimates how much larger a snapshot at m would be than one at earlier, from the state alone.
+func (m PayloadMark) grownSince(earlier PayloadMark) int64 {
 	return m.inMemory - earlier.inMemory + max(m.records-earlier.records, m.copies-earlier.copies, 0)
 }
 

@@ -41,3 +41,21 @@ func TestOnlyPayloadsThatHaveMovedToFilesAreLeftOutOfTheNextSnapshot(t *testing.
 		}
 	}
 }
+
+func TestASnapshotFillsTheDiskByWhatTheLogDoesNotGiveBack(t *testing.T) {
+	const freedLog = 300
+	earlier := PayloadMark{inMemory: 1000, records: 1000}
+	for name, c := range map[string]struct {
+		mark PayloadMark
+		want int64
+	}{
+		"records exceed the log":    {PayloadMark{inMemory: 1100, records: 1700}, 100 + 700 - freedLog},
+		"the log exceeds the state": {PayloadMark{inMemory: 1100, records: 1100}, 0},
+		"payloads have moved":       {PayloadMark{inMemory: 800, records: 1700}, -200 + 700 - freedLog},
+		"the backlog is consumed":   {PayloadMark{}, 0},
+	} {
+		if got := c.mark.DiskGrowth(earlier, freedLog); got != c.want {
+			t.Errorf("%s: %d bytes, want %d", name, got, c.want)
+		}
+	}
+}

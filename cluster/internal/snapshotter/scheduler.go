@@ -212,10 +212,9 @@ func (s *Scheduler) Measure() Growth {
 // Small messages take more of a snapshot than of the log, and about MinBytes of the log stay behind. A snapshot can
 // thus leave the disk fuller, and the one after it must still fit.
 func (s *Scheduler) expected(payloads replica.PayloadMark, grown, placed int64) capacity.Expected {
-	freedLog := max(grown-s.cfg.MinBytes, 0)
 	return capacity.Expected{
 		Snapshot: payloads.SnapshotBytes(s.last.payloads, s.last.size, grown),
-		Growth:   max(payloads.GrownSince(s.last.payloads)-freedLog, 0),
+		Growth:   payloads.DiskGrowth(s.last.payloads, max(grown-s.cfg.MinBytes, 0)),
 		Step:     min(s.last.size, placed) / 2,
 	}
 }

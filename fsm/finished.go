@@ -80,6 +80,7 @@ type archive struct {
 	byGroup     table.Table[[3]uint64, struct{}] // see [Finished.placeInGroup]
 	byAge       timeline                         // by [Finished.KeptFromMs]
 	content     uint64                           // the sum of the rows' digests
+	textBytes   int                              // the sum of the rows' tenant names and reasons
 	outputs     outputs
 }
 
@@ -88,7 +89,7 @@ func (a *archive) fork(epoch uint64) *archive {
 	if a == nil {
 		return nil
 	}
-	return &archive{a.retentionMs, a.sinceMs, a.rows.Fork(epoch), a.byGroup.Fork(epoch), a.byAge.fork(epoch), a.content, a.outputs.fork(epoch)}
+	return &archive{a.retentionMs, a.sinceMs, a.rows.Fork(epoch), a.byGroup.Fork(epoch), a.byAge.fork(epoch), a.content, a.textBytes, a.outputs.fork(epoch)}
 }
 
 func newArchive(epoch uint64, retentionMs, sinceMs int64) *archive {
@@ -135,6 +136,7 @@ func (a *archive) add(f *Finished) {
 	}
 	a.byAge.Set(timed{f.KeptFromMs, f.Number})
 	a.content += f.digest()
+	a.textBytes += len(f.Tenant) + len(f.Reason)
 }
 
 // forget removes a message's row and its output, if it has them.
@@ -152,6 +154,7 @@ func (a *archive) removeRow(f *Finished) {
 		a.byGroup.Remove(f.placeInGroup())
 	}
 	a.content -= f.digest()
+	a.textBytes -= len(f.Tenant) + len(f.Reason)
 }
 
 // ascend yields the rows from a number on.

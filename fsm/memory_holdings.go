@@ -56,13 +56,11 @@ func (h *Holding) Contents() string {
 
 // These sizes are typical ones, unlike those of [Command.Footprint], which err on the high side.
 const (
-	heldMessageBytes  = 72
-	heldGroupBytes    = 130
-	heldResultBytes   = 110
-	heldQueueBytes    = 7 << 10
-	heldReceiptBytes  = 40
-	savedMessageBytes = 34 // in a snapshot, like a kept result
-	savedKeyBytes     = 28
+	heldMessageBytes = 72
+	heldGroupBytes   = 130
+	heldResultBytes  = 110
+	heldQueueBytes   = 7 << 10
+	heldReceiptBytes = 40
 )
 
 func (m *Machine) holdingOf(q *queue) Holding {
@@ -83,24 +81,13 @@ func (m *Machine) holdingOf(q *queue) Holding {
 	if q.copies.Len() > 0 { // A shared payload counts for each queue that keeps it from being deleted.
 		payloads = min(used.dataBytes, payloads+m.shared.size.InMemory+m.shared.size.Placed)
 	}
-	h.Disk = int64(payloads + used.messages*savedMessageBytes + used.keys*savedKeyBytes)
+	h.Disk = int64(payloads) + q.recordBytes()
 	return h
 }
 
 func (ch *channel) holding(name string) Holding {
 	keys, bytes := ch.claims.byKey.Len(), ch.claims.bytes()
 	return Holding{Holder: Holder{Kind: HolderChannel, Name: name}, Keys: uint64(keys), Memory: bytes, KeyMemory: bytes, Disk: int64(keys) * savedKeyBytes}
-}
-
-// RecordBytes estimates how much of a snapshot the messages, kept results and deduplication keys take, without payloads.
-func (m *Machine) RecordBytes() (bytes int64) {
-	for _, sp := range m.spools.Values() {
-		bytes += int64(sp.messages*savedMessageBytes + sp.keys*savedKeyBytes)
-	}
-	for _, ch := range m.channels.Values() {
-		bytes += int64(ch.claims.byKey.Len()) * savedKeyBytes
-	}
-	return bytes
 }
 
 // Holdings calls visit for every queue, topic and channel.

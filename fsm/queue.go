@@ -106,6 +106,7 @@ type queueCounts struct {
 	payloads  PayloadSizes
 	reserve   int64
 	copyBytes int64
+	records   int64 // see [queue.recordBytes]
 	works     bool  // whether the queue has a running job, or failed messages to move to its dead-letter queue
 	expiresMs int64 // when retention next ends for a message, which may unblock its group or free a lease for its tenant; tracked only if the queue has groups or a TenantConcurrency
 }

@@ -46,9 +46,10 @@ type tenants struct {
 	arrivals timeline                         // the next messages of the tenants that are not in line
 	rules    Version                          // decides the order of the line
 
-	messages int    // the number of messages in any state
-	pending  uint64 // the number of leased messages
-	content  uint64 // a hash of this state: the sum of one digest per share and per row of the turns table, and one [tenantDigest] per message
+	messages  int    // the number of messages in any state
+	nameBytes int    // the length of each message's tenant name, summed
+	pending   uint64 // the number of leased messages
+	content   uint64 // a hash of this state: the sum of one digest per share and per row of the turns table, and one [tenantDigest] per message
 }
 
 func newTenants(epoch uint64, rules Version) tenants {
@@ -109,6 +110,7 @@ func (s *tenants) add(name string, number uint64, x *message) tenantID {
 	s.enter(&t, number, x)
 	s.store(&was, &t)
 	s.messages++
+	s.nameBytes += len(name)
 	s.content += tenantDigest(number, name)
 	return t.id
 }
@@ -138,6 +140,7 @@ func (s *tenants) remove(number uint64, x *message) {
 	s.leave(&t, number, x)
 	s.store(&was, &t)
 	s.messages--
+	s.nameBytes -= len(t.name)
 	s.content -= tenantDigest(number, t.name)
 }
 

@@ -53,13 +53,12 @@ func (s *Scrubber) randomStart() (start fsm.MessageID) {
 // last payload. It does not retain a copy of the state (an [fsm.Image]) during the pass, because that copy
 // would prevent the deletion of files whose messages have since been consumed.
 func (s *Scrubber) scrub(ctx context.Context, from fsm.MessageID) bool {
-	var reader fsm.PlaceReader
 	var extent []fsm.Stored
 	for ctx.Err() == nil {
 		if extent = s.Next(extent[:0], from); len(extent) == 0 {
 			return true
 		}
-		bytes := s.check(&reader, extent)
+		bytes := s.check(extent)
 		s.Counters.ScrubbedBytes.Add(bytes)
 		from = extent[len(extent)-1].ID
 		from.Message++
@@ -72,11 +71,12 @@ func (s *Scrubber) scrub(ctx context.Context, from fsm.MessageID) bool {
 
 // check reads the given payloads, which are all in one file, and returns the number of intact bytes that
 // it read. It stops at the first bad payload, and the [Repairer] then checks the whole file.
-func (s *Scrubber) check(reader *fsm.PlaceReader, extent []fsm.Stored) (bytes int64) {
+func (s *Scrubber) check(extent []fsm.Stored) (bytes int64) {
 	f, ok := extent[0].In.(*file)
 	if !ok || f.unsound() {
 		return 0
 	}
+	var reader fsm.PlaceReader // Its buffer must not outlast the check, because the scrubber mostly sleeps.
 	for i := range extent {
 		if _, err := reader.Check(&extent[i].Placed); err != nil {
 			f.ReadFailed()

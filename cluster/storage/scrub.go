@@ -21,7 +21,10 @@ import (
 )
 
 const (
-	scrubBytes = dropStepBytes // the bytes read between two pauses
+	scrubBytes = dropStepBytes // how much of a Bolt log is read between two pauses
+	// Other files are read through a buffer that lasts for the whole pass. On a small node that is full, a larger one
+	// would take the memory of the small queues.
+	scrubBufferBytes = 128 << 10
 	// If the Raft log is stored in Bolt, each entry counts as at least minEntryCost bytes toward the scrub
 	// rate, so that the rate also limits the work of reading many small entries.
 	minEntryCost = 16 << 10
@@ -72,7 +75,7 @@ func (s *Directory) scrubEntries(applied uint64, pause func(bytes int64) bool) e
 func (s *Directory) scrubSegments(applied uint64, pause func(bytes int64) bool) {
 	s.checkSegments(applied, func(path string, entries uint64) error {
 		r := &scrubReader{path: path, pause: pause}
-		if err := checkSegment(bufio.NewReaderSize(r, scrubBytes), entries); !r.stopped {
+		if err := checkSegment(bufio.NewReaderSize(r, scrubBufferBytes), entries); !r.stopped {
 			return err
 		}
 		return fs.SkipAll
@@ -126,7 +129,7 @@ func (s *snapshotStore) checkFiles(stored *raft.SnapshotMeta) {
 // scrub requests a new snapshot if the state of the stored one is damaged.
 func (s *snapshotStore) scrub(stored *raft.SnapshotMeta, pause func(bytes int64) bool) {
 	r := &scrubReader{path: StatePath(s.Dir, stored.ID), pause: pause}
-	if stored.Index > 0 && !snapshot.Intact(bufio.NewReaderSize(r, scrubBytes)) && !r.stopped {
+	if stored.Index > 0 && !snapshot.Intact(bufio.NewReaderSize(r, scrubBufferBytes)) && !r.stopped {
 		s.unreadable(stored.ID, cmp.Or(r.err, errors.New("it fails its checksums")))
 	}
 }
@@ -145,6 +148,7 @@ type scrubReader struct {
 	path    string
 	pause   func(bytes int64) bool
 	at      int64
+	dropped int64 // the offset up to which the file has been dropped from the page cache
 	err     error // the I/O error of the last read
 	stopped bool
 }
@@ -155,7 +159,10 @@ func (r *scrubReader) Read(b []byte) (int, error) {
 		r.err = err
 		return 0, err
 	}
-	DropCachedPages(f, r.at, int64(len(b))) // Read from the disk, and not from the page cache.
+	for r.dropped < r.at+int64(len(b)) { // Read from the disk, and not from the page cache.
+		DropCachedPages(f, r.dropped, dropStepBytes)
+		r.dropped += dropStepBytes
+	}
 	n, err := f.ReadAt(b, r.at)
 	f.Close()
 	if r.at += int64(n); err != io.EOF {

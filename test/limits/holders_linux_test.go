@@ -30,26 +30,28 @@ const (
 	largePause  = 500 * time.Millisecond // between the rejected batches of a large one
 )
 
-// filling describes queues that nobody consumes.
+// filling describes queues that keep growing.
 type filling struct {
 	name, resource     string
 	memoryMiB, diskMiB int
 	queues             int
-	items, size        int // of a batch
+	items, size        int  // of a batch
+	results            bool // whether the messages are consumed, and their results fill the cluster
 }
 
 func TestSmallQueuesWorkBesideLargeOnes(t *testing.T) {
 	needMounts(t)
 	binary := serverBinary(t)
 	for _, f := range []filling{
-		{"one fills the memory", "memory", 64, 2048, 1, 1000, 8},
-		{"one fills the disk", "disk", 256, 1024, 1, 16, 64 << 10},
-		{"one fills a small disk", "disk", 256, 384, 1, 16, 64 << 10},
-		{"one fills a small disk beside much memory", "disk", 4096, 600, 1, 16, 64 << 10},
-		{"one fills a small disk with small messages", "disk", 4096, 512, 1, 1000, 100},
-		{"ten fill the memory", "memory", 64, 2048, 10, 1000, 8},
-		{"ten fill the disk", "disk", 256, 1024, 10, 16, 64 << 10},
-		{"ten fill a small disk", "disk", 256, 384, 10, 16, 64 << 10},
+		{"one fills the memory", "memory", 64, 2048, 1, 1000, 8, false},
+		{"one fills the disk", "disk", 256, 1024, 1, 16, 64 << 10, false},
+		{"one fills a small disk", "disk", 256, 384, 1, 16, 64 << 10, false},
+		{"one fills a small disk beside much memory", "disk", 4096, 600, 1, 16, 64 << 10, false},
+		{"one fills a small disk with small messages", "disk", 4096, 512, 1, 1000, 100, false},
+		{"one fills a small disk with results", "disk", 4096, 384, 1, 1000, 8, true},
+		{"ten fill the memory", "memory", 64, 2048, 10, 1000, 8, false},
+		{"ten fill the disk", "disk", 256, 1024, 10, 16, 64 << 10, false},
+		{"ten fill a small disk", "disk", 256, 384, 10, 16, 64 << 10, false},
 	} {
 		t.Run(f.name, func(t *testing.T) {
 			t.Parallel()
@@ -64,6 +66,7 @@ type neighbors struct {
 	filling
 	stored, rejected atomic.Int64 // the messages and the batches of the large queues
 	passed, retried  atomic.Int64 // the messages and the requests of the small ones
+	lastRetry        atomic.Pointer[client.Error]
 }
 
 func largeName(i int) string { return fmt.Sprint("forgotten", i) }
@@ -81,7 +84,11 @@ func (n *neighbors) test() {
 		working.Go(func() { n.sendAndConsume(ctx, spools[i%2], queueName(i), smallPause*time.Duration(i)/smallQueues) })
 	}
 	for i := range n.queues {
-		_, err := n.api.CreateQueue(ctx, largeName(i), client.Settings{})
+		var settings client.Settings
+		if n.results {
+			settings.ResultRetentionSeconds = new(3600)
+		}
+		_, err := n.api.CreateQueue(ctx, largeName(i), settings)
 		n.must(err)
 	}
 	for i := range n.queues {
@@ -121,7 +128,7 @@ func (n *neighbors) checkRetries(d time.Duration) {
 	passed, retried := n.watch(d - overshoot)
 	n.t.Logf("before the failover, the small queues needed %d retries at first, and then %d for %d messages", atFirst, retried, passed)
 	if atFirst > 20*smallQueues || retried > passed/20 {
-		n.t.Error("the small queues needed too many retries")
+		n.t.Errorf("the small queues needed too many retries, the last one for: %v", n.lastRetry.Load())
 	}
 }
 
@@ -161,7 +168,10 @@ func (n *neighbors) createSmall(api *client.Client, queue string) {
 func (n *neighbors) connect(spool string) *client.Client {
 	api, err := client.New(client.Config{
 		Nodes: parts.URLs(n.nodes), Key: "dev", Spool: spool, Repeatable: true, RetryFor: 2 * time.Minute,
-		OnRetry: func(*client.Error) { n.retried.Add(1) },
+		OnRetry: func(cause *client.Error) {
+			n.retried.Add(1)
+			n.lastRetry.Store(cause)
+		},
 	})
 	n.must(err)
 	return api
@@ -195,9 +205,16 @@ func (n *neighbors) sendAndConsume(ctx context.Context, api *client.Client, queu
 
 // grow keeps sending to a large queue, and checks what each 507 names.
 func (n *neighbors) grow(ctx context.Context, queue string) {
-	messages := slices.Repeat([]client.Message{{Payload: []byte(filler.Text(n.size))}}, n.items)
+	message := client.Message{Payload: []byte(filler.Text(n.size))}
+	if n.results {
+		message.Tenant = strings.Repeat("t", 36)
+	}
+	messages := slices.Repeat([]client.Message{message}, n.items)
 	for ctx.Err() == nil {
 		results, _ := n.api.SendBatch(ctx, queue, messages)
+		if n.results {
+			n.consume(ctx, queue, new([]byte("done")))
+		}
 		stored := 0
 		for _, r := range results {
 			if r.Err == nil {
@@ -258,16 +275,25 @@ func (n *neighbors) killLeader() (leader *parts.Node) {
 	return leader
 }
 
-// drainUntilAccepted consumes the first large queue until it gets messages again.
+// consume acks a batch of a large queue. A message that is not acked comes again.
+func (n *neighbors) consume(ctx context.Context, queue string, result *[]byte) {
+	deliveries, _ := n.api.ReceiveBatch(ctx, queue, n.items, 0)
+	var acks []client.Settle
+	for _, d := range deliveries {
+		acks = append(acks, client.Settle{Lease: d.Lease, Op: client.OpAck, Result: result})
+	}
+	_, _ = n.api.SettleBatch(ctx, acks)
+}
+
+// drainUntilAccepted empties the first large queue until it gets messages again.
 func (n *neighbors) drainUntilAccepted() {
+	if n.results {
+		_, err := n.api.UpdateQueue(n.t.Context(), largeName(0), client.Settings{ResultRetentionSeconds: new(1)})
+		n.must(err)
+	}
 	await.UntilState(n.t, "a drained queue accepts sends", func() (bool, string) {
 		for range 10 {
-			deliveries, _ := n.api.ReceiveBatch(n.t.Context(), largeName(0), n.items, 0)
-			var acks []client.Settle
-			for _, d := range deliveries {
-				acks = append(acks, client.Settle{Lease: d.Lease, Op: client.OpAck})
-			}
-			_, _ = n.api.SettleBatch(n.t.Context(), acks) // A message that is not acked only prolongs the wait.
+			n.consume(n.t.Context(), largeName(0), nil)
 		}
 		_, err := n.api.Send(n.t.Context(), largeName(0), client.Message{Payload: []byte("again")})
 		return err == nil, fmt.Sprint(err)

@@ -90,6 +90,8 @@ const (
 	CodeMessageNotFound Code = 65 // for a [Status]: the spool has never had the message, or does not remember its key
 
 	CodeGroupNeedsTenant Code = 66 // the next stage of a tenant's message names a group but no tenant, and one of the two queues keeps results
+
+	CodeUnreadablePayload Code = 67 // the filter of the subscription of Queue cannot read the payload; the accepting node returns this without proposing the publish
 )
 
 // Changed reports whether the command changed anything. It is false for a duplicate.

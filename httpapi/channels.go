@@ -118,8 +118,8 @@ func (c *request) checkDocument() (string, *problem) {
 	} else {
 		var config *channel.Config
 		config, err = channel.Parse([]byte(body))
-		if err == nil && config.Deduplication != nil && strings.HasPrefix(config.Deduplication.Header, headerPrefix) {
-			err = &channel.ConfigError{Path: "$.deduplication.header", What: "must not start with " + headerPrefix + ", which is reserved for the queue API"}
+		if err == nil && config.Deduplication != nil && strings.HasPrefix(config.Deduplication.Header, reservedPrefix) {
+			err = &channel.ConfigError{Path: "$.deduplication.header", What: "must not start with " + reservedPrefix + ", which is reserved for the queue API"}
 		}
 		if err == nil {
 			err = c.s.channels.Check(c.document, config)

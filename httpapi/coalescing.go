@@ -57,7 +57,7 @@ func coalescingWarnings(q *fsm.QueueStats, sqs *sqsQueueJSON) (w warning.List) {
 	if s.LeaseTimeoutSeconds == 0 {
 		w.Add(warning.EndlessLeases, "Leases never expire, so a worker that dies blocks its group until the newer message has expired. Set leaseTimeoutSeconds.")
 	}
-	if sqs.Attributes["ContentBasedDeduplication"] == "true" {
+	if sqs.dedupsByContent() {
 		w.Add(warning.ContentBasedDedup, "With ContentBasedDeduplication, a request that equals an earlier one in the window is dropped, even if the earlier one has run. "+
 			"Give each request its own MessageDeduplicationId.")
 	}
@@ -66,11 +66,7 @@ func coalescingWarnings(q *fsm.QueueStats, sqs *sqsQueueJSON) (w warning.List) {
 
 // deadLetterWarnings warns if a queue's dead-letter queue coalesces, as far as this node knows.
 func (c *request) deadLetterWarnings(s *fsm.Settings) (w warning.List) {
-	if s.DeadLetterQueue == "" {
-		return w
-	}
-	a, _ := c.s.broker.ReadStale(c.r.Context(), fsm.Query{Kind: fsm.QueryQueue, Spool: c.spool, Queue: s.DeadLetterQueue})
-	if len(a.Queues) > 0 && a.Queues[0].Settings.Coalesce != 0 {
+	if c.coalesces(s.DeadLetterQueue) {
 		w.Add(warning.DeadLettersCoalesce, "The dead-letter queue coalesces, so a dead letter replaces the earlier one of its group, even one from another queue. "+
 			"To keep every dead letter, use a queue without coalesce.")
 	}

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/warning"
 )
 
 const uniqueQueue = spoolURL + "/queues/unique"
@@ -30,10 +29,6 @@ func TestCoalescingMistakesAreExplained(t *testing.T) {
 	refused("PATCH", uniqueQueue, `{"deadLetterQueue":null}`, "requires a deadLetterQueue")
 	if q := decode[queueJSON](t, do(s, "PATCH", uniqueQueue, `{"coalesce":"debounce","dedupWindowSeconds":60}`)); q.Warnings != nil {
 		t.Errorf("%q", q.Warnings)
-	}
-
-	if q := decode[queueJSON](t, do(s, "PATCH", testQueue, `{"deadLetterQueue":"unique"}`)); len(q.Warnings) != 1 || q.WarningDetails[0] != (warning.Warning{Kind: warning.DeadLettersCoalesce, Text: q.Warnings[0]}) {
-		t.Errorf("a queue whose dead letters coalesce has the warnings %q", q.Warnings)
 	}
 
 	warned := func(target, body string, h ...string) bool {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/internal/budget"
+	"github.com/spoolraft/spoolraft/internal/filter"
 )
 
 // deadlineStep is how long [deadlines] gives the same timeout context to new commands before it creates a
@@ -85,6 +86,9 @@ func (c *request) transferContext(bytes int64) context.Context {
 	ctx := c.s.deadlines.next(bytes)
 	if c.op.lane != laneSettlements { // They pass the others, and are worth making even if their clients have left.
 		ctx = budget.WithAdmission(ctx, c.admission)
+	}
+	if c.topic != "" && c.sqs == nil {
+		ctx = filter.Strictly(ctx)
 	}
 	return c.permitted(c.traced(ctx))
 }

@@ -38,6 +38,7 @@ func listTroubles(c *request) *problem {
 	for _, e := range c.explainSpool(&result) {
 		out.Items = append(out.Items, troubleJSON{Explanation: e})
 	}
+	out.Items = append(out.Items, troublesOf(c.storedHarms(c.query.queues))...)
 	for _, t := range result.Diagnosis.Troubles {
 		item := troubleJSON{Explanation: explain.Cause(&t.Findings[0]), QueueCount: t.QueueCount}
 		for _, f := range t.Findings {
@@ -53,6 +54,21 @@ func listTroubles(c *request) *problem {
 	return nil
 }
 
+// troublesOf gathers the queues that have the same kind of harm, which must be next to each other.
+func troublesOf(harms []harm) (troubles []troubleJSON) {
+	for i, h := range harms {
+		if i == 0 || h.Cause != harms[i-1].Cause {
+			troubles = append(troubles, troubleJSON{Explanation: explain.Explanation{Cause: h.Cause, Severity: h.Severity, Label: h.Label, Advice: h.Advice}})
+		}
+		t := &troubles[len(troubles)-1]
+		t.QueueCount++
+		if len(t.Queues) < fsm.MaxFindings {
+			t.Queues = append(t.Queues, troubledQueueJSON{Name: h.queue})
+		}
+	}
+	return troubles
+}
+
 func (c *request) explainSpool(a *fsm.QueryResult) []explain.Explanation {
 	return explain.Spool(&a.Spools[0], a.Diagnosis, c.seesHiddenSettings())
 }
@@ -66,6 +82,9 @@ func (c *request) causesOf(q *fsm.QueueStats) []causeJSON {
 	}
 	c.query.handle = c.loadSealer()
 	causes := []causeJSON{}
+	for _, h := range c.storedHarms([]string{c.queue}) {
+		causes = append(causes, causeJSON{Explanation: h.Explanation})
+	}
 	for _, t := range result.Diagnosis.Troubles {
 		f := &t.Findings[0]
 		cause := causeJSON{Explanation: explain.Finding(f, q, result.Diagnosis.AtMs)}

@@ -192,11 +192,6 @@ func problemOfInput(err error) *problem {
 	return badRequest("%v", err)
 }
 
-func problemUnknownHeader(name string) *problem {
-	return &problem{status: 400, kind: "unknown_header", details: map[string]any{"header": name},
-		message: "This request does not accept the header " + name + ", so nothing was changed. Remove the header or correct its name."}
-}
-
 var problemKeyNotFound = &problem{status: 404, kind: "key_not_found",
 	message: "The cluster has no API key with this id. Nothing was changed. GET /v1/keys lists the stored keys. To revoke a key that is in a key file, edit that file."}
 

@@ -1,9 +1,6 @@
 package httpapi
 
 import (
-	"net/http"
-	"strings"
-
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/input"
 	"github.com/spoolraft/spoolraft/httpapi/internal/receipt"
@@ -11,7 +8,6 @@ import (
 
 // These are the API's headers, in the canonical form that net/http uses as map keys.
 const (
-	headerPrefix         = "Spooler-"
 	headerDelay          = "Spooler-Delay-Seconds"
 	headerDedupString    = "Spooler-Dedup-String"
 	headerDedupHash      = "Spooler-Dedup-Hash"
@@ -48,7 +44,7 @@ const (
 	headerRetryBackoff      = "Spooler-Retry-Backoff"
 )
 
-// headerSet is the set of Spooler headers that an operation accepts.
+// headerSet is the set of the specific headers that an operation accepts.
 type headerSet uint16
 
 const (
@@ -61,42 +57,16 @@ const (
 	takesReason
 	takesDeliverAt
 	takesPriority
+	takesIdempotencyKey
 
 	// takesMessage is the set of the operations that store a message.
-	takesMessage = takesDelay | takesDedup | takesEnvelope | takesDeliverAt | takesPriority
+	takesMessage = takesDelay | takesDedup | takesEnvelope | takesDeliverAt | takesPriority | takesIdempotencyKey
 )
-
-// headerBit returns the bit for a header name in canonical form, or 0 if no operation accepts
-// that header.
-func headerBit(name string) headerSet {
-	switch name {
-	case headerDelay:
-		return takesDelay
-	case headerDedupString, headerDedupHash:
-		return takesDedup
-	case headerLease:
-		return takesLease
-	case headerHandle:
-		return takesHandle
-	case headerQueue, headerTopic:
-		return takesTarget
-	case headerAttributes, headerGroup, headerTenant:
-		return takesEnvelope
-	case headerReason:
-		return takesReason
-	case headerDeliverAt:
-		return takesDeliverAt
-	case headerPriority:
-		return takesPriority
-	default:
-		return 0
-	}
-}
 
 // readHeaders validates and stores the request's Spooler headers.
 func (c *request) readHeaders() *problem {
 	takes := c.op.headers
-	if p := c.rejectUnknownHeaders(takes); p != nil || takes == 0 {
+	if p := c.rejectUnknownHeaders(); p != nil || takes == 0 {
 		return p
 	}
 	if takes&(takesLease|takesHandle) != 0 {
@@ -138,35 +108,6 @@ func (c *request) readHeaders() *problem {
 	}
 	if takes&takesDedup != 0 {
 		return c.readDedup()
-	}
-	return nil
-}
-
-// isSpoolerHeader reports whether a client meant a header as one of the API's headers. That includes
-// known names with underscores in place of hyphens, which some programs and proxies write. Ignoring
-// such a header could silently drop a deduplication key.
-func isSpoolerHeader(name string) bool {
-	end := len(headerPrefix) - 1
-	if len(name) <= end || !strings.EqualFold(name[:end], headerPrefix[:end]) {
-		return false
-	}
-	return name[end] == '-' || name[end] == '_' && headerBit(http.CanonicalHeaderKey(strings.ReplaceAll(name, "_", "-"))) != 0
-}
-
-// rejectUnknownHeaders rejects Spooler headers that the operation does not accept. The error names the
-// alphabetically first such header, so that the response does not depend on map order.
-func (c *request) rejectUnknownHeaders(takes headerSet) *problem {
-	unknown := ""
-	for name := range c.r.Header {
-		if !isSpoolerHeader(name) {
-			continue
-		}
-		if headerBit(name)&takes == 0 && (unknown == "" || name < unknown) {
-			unknown = name
-		}
-	}
-	if unknown != "" {
-		return problemUnknownHeader(unknown)
 	}
 	return nil
 }

@@ -159,7 +159,7 @@ func TestUnknownHeaders(t *testing.T) {
 		}
 		target := example(op)
 		for _, name := range names {
-			if headerBit(name)&op.headers != 0 {
+			if op.headers.has(name) {
 				continue
 			}
 			got := wantProblem(t, do(s, op.method, target, "", name, "1"), 400, "unknown_header")

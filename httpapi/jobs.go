@@ -297,6 +297,9 @@ func putJob(c *request) *problem {
 		}
 		command.Expected = min(command.Expected, r.Last-r.First+1)
 	}
+	if p := c.refuseLosses(func() (lossesJSON, *problem) { return c.lossesOfJob(command.JobOrder) }); p != nil {
+		return p
+	}
 	result, p := c.do(command)
 	if p != nil {
 		return p

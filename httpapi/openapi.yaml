@@ -56,7 +56,7 @@ tags:
 x-errors:
   Any request:
     - { status: 400, description: "The request breaks a [common rule](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/http-api.md#requests), or a value is out of range." }
-    - { status: 400, kind: unknown_header, details: [header], description: "The request does not accept this `Spooler-` header." }
+    - { status: 400, kind: unknown_header, details: [header], description: "The request does not accept this header, which has one of our prefixes or nearly one of our names." }
     - { status: 401, kind: unauthenticated, description: "The API key is missing or unknown, or there are several `Authorization` headers." }
     - { status: 402, kind: account_suspended, description: "The spool is suspended." }
     - { status: 403, kind: account_blocked, description: "The API key is blocked." }
@@ -65,6 +65,7 @@ x-errors:
     - { status: 404, kind: spool_not_found, description: "The spool does not exist." }
     - { status: 405, description: "The path does not support the method. `Allow` lists those that it does." }
     - { status: 408, description: "The body [arrived too slowly](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/limits.md#concurrency-and-timeouts). Retry." }
+    - { status: 409, kind: would_lose, details: [loss], description: "The request has [`Prefer: no-loss`](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/http-queues.md#refuse-a-loss), and its change would lose something." }
     - { status: 413, kind: payload_too_large, details: [limit], description: "The body, a message or the copies of a publish exceed their [limit](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/limits.md). For copies, `limit` is `copies`." }
     - { status: 431, description: "The headers exceed 64 KiB. This response is not JSON." }
     - { status: 500, kind: operation_unconfirmed, description: "The outcome is unknown, for example because the leader changed. Retry if that is [safe](https://github.com/spoolraft/spoolraft/blob/main/docs/concepts/guarantees.md#requests-that-are-safe-to-retry), or else check the state first." }
@@ -104,6 +105,7 @@ x-errors:
     - { status: 409, kind: spool_not_empty, description: "The spool has queues or topics, or a channel delivers into it. With `mode=force`, it may not be suspended yet." }
     - { status: 412, kind: queue_replaced, details: [uid], description: "The request's `uid` or `asOf` belongs to a deleted queue. The details have the current uid." }
   Topics:
+    - { status: 400, kind: unreadable_payload, details: [queue], description: "The filter for this queue needs to read the payload, which is not a JSON object. The deduplication key stays free." }
     - { status: 403, kind: topic_limit, details: [max], description: "The cluster has 10,000 topics." }
     - { status: 403, kind: subscription_limit, details: [max], description: "The topic has 100 subscriptions." }
     - { status: 404, kind: topic_not_found, details: [topic], description: "The topic does not exist." }
@@ -1624,8 +1626,8 @@ paths:
       summary: Send a message, and wait until it has ended.
       description: |
         Requires the scope `send`, and a queue with `resultRetentionSeconds`. The request is that of `send`. A repeat with the same deduplication key
-        stores nothing, and waits for the first message. As there, it accepts the header `Spooler-Deliver-At`, the header `Spooler-Priority`, and
-        the query parameter `repeatable` for a named call.
+        stores nothing, and waits for the first message. As there, it accepts the header `Spooler-Deliver-At`, the header `Spooler-Priority`,
+        the header `Idempotency-Key`, and the query parameter `repeatable` for a named call.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/queueName"
@@ -2163,6 +2165,7 @@ paths:
         "403": { $ref: "#/components/responses/Forbidden" }
         "404": { $ref: "#/components/responses/NotFound" }
         "408": { $ref: "#/components/responses/SlowBody" }
+        "409": { $ref: "#/components/responses/Conflict" }
         "412": { $ref: "#/components/responses/Replaced" }
         "413": { $ref: "#/components/responses/TooLarge" }
         "500": { $ref: "#/components/responses/Unconfirmed" }
@@ -2375,7 +2378,7 @@ paths:
       description: |
         Requires the scope `send`. It works like `send-batch`, and the ids are publish ids. Each item reaches all of its queues or none,
         but the batch is not atomic.
-        As in a send, the header `Spoolraft-Call` and the query parameter `repeatable` make the request safe to repeat.
+        As in a send, the header `Spoolraft-Call` and the query parameter `repeatable` make the request safe to repeat, and so does the header `Idempotency-Key`.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/topicName"
@@ -2496,6 +2499,7 @@ paths:
         "403": { $ref: "#/components/responses/Forbidden" }
         "404": { $ref: "#/components/responses/NotFound" }
         "408": { $ref: "#/components/responses/SlowBody" }
+        "409": { $ref: "#/components/responses/Conflict" }
         "413": { $ref: "#/components/responses/TooLarge" }
         "500": { $ref: "#/components/responses/Unconfirmed" }
         "503": { $ref: "#/components/responses/Unavailable" }
@@ -5212,7 +5216,7 @@ components:
           schema: { $ref: "#/components/schemas/ApiError" }
           example: {"kind": "node_not_found", "message": "The cluster has no node n3, so nothing was changed.", "details": {"node": "n3"}}
     SpoolConflict:
-      description: The kind is `spool_exists` or `spool_not_empty`.
+      description: The kind is `spool_exists`, `would_lose` or `spool_not_empty`.
       headers:
         X-Request-Id: { $ref: "#/components/headers/RequestId" }
         Spooler-Leader: { $ref: "#/components/headers/Leader" }
@@ -5272,7 +5276,7 @@ components:
     Conflict:
       description: |
         The request conflicts with the current state. The kind is `queue_exists`, `queue_deleting`, `queue_busy`, `not_failed`, `not_delayed`,
-        `job_exists`, `job_running`, `call_forgotten`, `dedup_in_flight`, `dedup_claimed`, `receive_key_spent`, `results_disabled`, `topic_exists` or `no_subscription`.
+        `job_exists`, `job_running`, `call_forgotten`, `dedup_in_flight`, `dedup_claimed`, `receive_key_spent`, `results_disabled`, `topic_exists`, `no_subscription` or `would_lose`.
       headers:
         X-Request-Id: { $ref: "#/components/headers/RequestId" }
         Spooler-Leader: { $ref: "#/components/headers/Leader" }

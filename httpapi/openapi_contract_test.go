@@ -190,7 +190,7 @@ func checkDeclaredHeaders(declared *element, header http.Header) error {
 		}
 	}
 	for name := range undeclared {
-		if strings.HasPrefix(name, headerPrefix) || name == "Retry-After" || name == "Www-Authenticate" {
+		if strings.HasPrefix(name, reservedPrefix) || name == "Retry-After" || name == "Www-Authenticate" {
 			return fmt.Errorf("the header %s is not described", name)
 		}
 	}

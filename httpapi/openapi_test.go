@@ -88,8 +88,8 @@ func compareOperation(t *testing.T, op *operation, item, described *element) {
 	for _, p := range slices.Concat(item.at("parameters").items(), described.at("parameters").items()) {
 		switch name := p.text("name"); p.text("in") {
 		case "header":
-			headers |= headerBit(name)
-			if required := p.text("required") == "true"; required == (headerBit(name)&(takesLease|takesHandle) == 0 || op.name == "discard") {
+			headers |= requestHeaders[name]
+			if required := p.text("required") == "true"; required == (requestHeaders[name]&(takesLease|takesHandle) == 0 || op.name == "discard") {
 				t.Errorf("%s: header %s is required: %v", op.name, name, required)
 			}
 		case "query":
@@ -100,7 +100,7 @@ func compareOperation(t *testing.T, op *operation, item, described *element) {
 	}
 	// An operation that a release has had cannot list a new parameter, so its description names it.
 	for _, name := range regexp.MustCompile("the header `([A-Za-z-]+)`").FindAllStringSubmatch(described.text("description"), -1) {
-		headers |= headerBit(name[1])
+		headers |= requestHeaders[name[1]]
 	}
 	if headers != op.headers {
 		t.Errorf("%s: headers %b, want %b", op.name, headers, op.headers)

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"fmt"
 	"net/url"
 	"regexp/syntax"
@@ -13,6 +14,7 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/input"
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs"
 	"github.com/spoolraft/spoolraft/internal/history"
+	"github.com/spoolraft/spoolraft/internal/nearmiss"
 )
 
 // param is a query parameter. Two parameters can share a name if they accept different values.
@@ -182,7 +184,21 @@ func (c *request) readParam(name, value string) *problem {
 	if len(name) > maxUIDBytes {
 		return badRequest("The request has an unknown query parameter")
 	}
-	return badRequest("This request does not accept the query parameter %s", strconv.QuoteToASCII(name))
+	return badRequest("This request does not accept the query parameter %s. %s", strconv.QuoteToASCII(name), c.op.query.advice(name))
+}
+
+// advice names the parameter that an unknown name was meant to be, or else all that there are.
+func (takes paramSet) advice(unknown string) string {
+	var names []string
+	for p := range paramCount {
+		if takes&p.bit() != 0 {
+			names = append(names, paramNames[p])
+		}
+	}
+	if meant := nearmiss.Meant(unknown, nearmiss.Names(names...)); meant != "" {
+		return "The right name is " + meant
+	}
+	return "It accepts " + cmp.Or(strings.Join(names, ", "), "none")
 }
 
 // set stores the value of p, or returns what is wrong with it.

@@ -101,7 +101,7 @@ var operations = []operation{
 	{name: "subscribe", method: http.MethodPut, path: subscriptionPath, scope: ScopeAdmin, body: bodyJSON, run: subscribe},
 	{name: "unsubscribe", method: http.MethodDelete, path: subscriptionPath, scope: ScopeAdmin, run: unsubscribe},
 	{name: "publish", method: http.MethodPost, path: topicPath + "/publish", scope: ScopeSend, headers: takesMessage, query: paramRepeatable.bit(), body: bodyPayload, run: send},
-	{name: "publish_batch", method: http.MethodPost, path: topicPath + "/publish-batch", scope: ScopeSend, query: paramRepeatable.bit(), body: bodyBatch, run: sendBatch},
+	{name: "publish_batch", method: http.MethodPost, path: topicPath + "/publish-batch", scope: ScopeSend, headers: takesIdempotencyKey, query: paramRepeatable.bit(), body: bodyBatch, run: sendBatch},
 
 	{name: "schedule_put", method: http.MethodPut, path: schedulePath, scope: ScopeSchedule | ScopeSend, body: bodyJSON, run: putSchedule},
 	{name: "schedule_get", method: http.MethodGet, path: schedulePath, scope: ScopeRead, orScope: ScopeSchedule, run: getSchedule},
@@ -147,12 +147,12 @@ var operations = []operation{
 	{name: "results_list", method: http.MethodGet, path: queuePath + "/results", scope: ScopeRead,
 		query: paramStage.bit() | paramTenant.bit() | paramGroup.bit() | paramLimit.bit() | paramAfterResult.bit() | paramConsistency.bit(), run: listResults},
 
-	{name: "send_batch", method: http.MethodPost, path: queuePath + "/send-batch", scope: ScopeSend, query: paramHandle.bit() | paramRepeatable.bit(), body: bodyBatch, run: sendBatch},
+	{name: "send_batch", method: http.MethodPost, path: queuePath + "/send-batch", scope: ScopeSend, headers: takesIdempotencyKey, query: paramHandle.bit() | paramRepeatable.bit(), body: bodyBatch, run: sendBatch},
 	{name: "receive_batch", method: http.MethodPost, path: queuePath + "/recv-batch", scope: ScopeReceive, query: paramMax.bit() | paramWait.bit() | receiveOptions | paramPerGroup.bit() | paramLeasesOnly.bit(),
 		body: bodyBatch, bodySettles: true, run: receiveBatch},
 	{name: "settle_batch", method: http.MethodPost, path: spoolPath + "/settle-batch", scope: ScopeReceive, query: paramRepeatable.bit(), body: bodyBatch, lane: laneSettlements, run: settleBatch},
 	{name: "ack_and_send_batch", method: http.MethodPost, path: spoolPath + "/ack-and-send-batch", scope: ScopeSend | ScopeReceive,
-		headers: takesTarget, query: paramRepeatable.bit(), body: bodyBatch, lane: laneAckAndSend, run: ackAndSendBatch},
+		headers: takesTarget | takesIdempotencyKey, query: paramRepeatable.bit(), body: bodyBatch, lane: laneAckAndSend, run: ackAndSendBatch},
 
 	{name: "cluster_overview", method: http.MethodGet, path: clusterPath, cluster: true, scope: ScopeAdmin, run: clusterOverview},
 	{name: "cluster_remove", method: http.MethodDelete, path: clusterPath + "/nodes/:node", cluster: true, scope: ScopeAdmin, query: paramInstance.bit(), run: removeNode},

@@ -118,11 +118,39 @@ func putSchedule(c *request) *problem {
 	if p := c.checkSize(&input.Send{Payload: string(d.Payload), Envelope: envelope}); p != nil {
 		return p
 	}
+	if p := c.checkOmissionsOfSchedule(&d); p != nil {
+		return p
+	}
 	s, created, err := c.schedules().Put(c.commandContext(), c.document, d)
 	if created {
 		return c.respondWithSchedule(http.StatusCreated, s, err)
 	}
 	return c.respondWithSchedule(http.StatusOK, s, err)
+}
+
+func (c *request) checkOmissionsOfSchedule(want *schedule.Definition) *problem {
+	if !c.prefers(preferNoLoss) {
+		return nil
+	}
+	have, err := c.schedules().Get(c.commandContext(), c.document)
+	if _, isNew := errors.AsType[*schedule.RejectedError](err); isNew {
+		return nil
+	}
+	if err != nil {
+		return unreadable(err)
+	}
+	return c.refuseOmissions(map[string]bool{
+		"timeZone":     have.TimeZone != "" && want.TimeZone != "" && have.TimeZone != want.TimeZone,
+		"startAt":      !have.StartAt.IsZero(),
+		"endAt":        !have.EndAt.IsZero(),
+		"missed":       have.Missed != want.Missed,
+		"payload":      len(have.Payload) > 0 && len(want.Payload) == 0,
+		"attributes":   len(have.Attributes) > 0,
+		"group":        have.Group != "",
+		"tenant":       have.Tenant != "",
+		"delaySeconds": have.DelaySeconds > 0,
+		"priority":     have.Priority > 0,
+	})
 }
 
 func getSchedule(c *request) *problem {

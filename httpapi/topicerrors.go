@@ -31,6 +31,10 @@ func problemOfTopic(r *fsm.Result, topic string) *problem {
 		return problemNoSubscription
 	case fsm.CodeDedupDisabled:
 		return problemTopicDedupDisabled
+	case fsm.CodeUnreadablePayload:
+		return &problem{status: 400, kind: "unreadable_payload", details: map[string]any{"queue": r.Queue.Name},
+			message: "The filter for the queue " + r.Queue.Name + " examines the payload, which is not a valid JSON object. Nothing was published, and any deduplication key is still free. " +
+				"Look for NaN, a trailing comma or JSON that was encoded twice, and publish the corrected message."}
 	case fsm.CodeTopicReplaced:
 		return &problem{status: 412, kind: "topic_replaced", details: map[string]any{"uid": r.Topic.UID},
 			message: "The topic that the uid refers to was deleted, and a new topic now has its name. Nothing was changed."}

@@ -38,12 +38,14 @@ func matchTopic(c *request) *problem {
 		return p
 	}
 	out := topicMatchJSON{Subscriptions: []subscriptionMatchJSON{}}
+	isRefused := false
 	for _, s := range result.Topics[0].Subscriptions {
 		f, err := filter.Parse(s.Filter, filter.ScopeOf(s.FilterOnPayload))
 		if err != nil {
 			return badRequest("This node does not understand the filter of the subscription %s; ask an upgraded node", s.Queue)
 		}
 		matches, reason := f.Explain(message)
+		isRefused = isRefused || f.CannotRead(message)
 		outcome := "copied"
 		switch {
 		case !matches:
@@ -57,6 +59,9 @@ func matchTopic(c *request) *problem {
 			out.Copies++
 		}
 		out.Subscriptions = append(out.Subscriptions, subscriptionMatchJSON{s.Queue, outcome, reason})
+	}
+	if isRefused {
+		out.Copies = 0
 	}
 	if draft != nil {
 		matches, reason := draft.Explain(message)

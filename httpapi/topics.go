@@ -104,6 +104,11 @@ func createTopic(c *request) *problem {
 	if err != nil {
 		return problemOfInput(err)
 	}
+	if first != nil {
+		if p := c.checkFirstSubscribers(*first); p != nil {
+			return p
+		}
+	}
 	result, p := c.do(&fsm.Command{Op: fsm.OpCreateTopic, Spool: c.spool, Topic: c.topic, TopicPatch: &patch, Subscribers: first})
 	if refusesQueue(result.Code) {
 		return c.problemOfSubscribers(*first)
@@ -155,6 +160,9 @@ func updateTopic(c *request) *problem {
 		return badRequest("The body must contain at least one setting")
 	}
 	if p := c.reserveTopic(); p != nil {
+		return p
+	}
+	if p := c.refuseLosses(func() (lossesJSON, *problem) { return c.lossesOfTopic(patch) }); p != nil {
 		return p
 	}
 	result, p := c.do(&fsm.Command{Op: fsm.OpUpdateTopic, Spool: c.spool, Topic: c.topic, UID: c.query.uid, TopicPatch: &patch})
@@ -235,10 +243,8 @@ func subscribe(c *request) *problem {
 	if p := c.reserveTopic(); p != nil {
 		return p
 	}
-	if fields.Filter == "" && c.prefers(preferFilter) {
-		if p := c.checkUnfiltered(); p != nil {
-			return p
-		}
+	if p := c.checkReplacement(fields); p != nil {
+		return p
 	}
 	result, p := c.do(&fsm.Command{Op: fsm.OpSubscribe, Spool: c.spool, Topic: c.topic, Queue: c.queue, Subscription: &fields})
 	if p != nil {
@@ -263,21 +269,37 @@ func subscribe(c *request) *problem {
 	return nil
 }
 
-// preferFilter is the value of the Prefer header with which a client asks for [request.checkUnfiltered].
+// preferFilter is the value of the Prefer header with which a client asks to have a request without a filter refused if the
+// subscription has one.
 const preferFilter = "keep-filter"
 
-// checkUnfiltered rejects a request without a filter if the queue's subscription has one.
-func (c *request) checkUnfiltered() *problem {
+// checkReplacement compares a subscription with the stored one.
+func (c *request) checkReplacement(want fsm.Subscription) *problem {
 	result, p := c.read(fsm.Query{Kind: fsm.QueryTopic, Topic: c.topic})
 	if p != nil {
 		return p
 	}
-	isFiltered := func(s fsm.SubscriptionInfo) bool { return s.Queue == c.queue && s.Filter != "" }
-	if slices.ContainsFunc(result.Topics[0].Subscriptions, isFiltered) {
+	var have fsm.Subscription
+	for _, s := range subscriptionsIn(result) {
+		if s.Queue == c.queue {
+			have = s.Subscription
+		}
+	}
+	if have.Filter != "" && want.Filter == "" && c.prefers(preferFilter) {
 		return badRequest("The subscription has a filter and the request has none, so the queue would get every message. " +
 			"Repeat the filter, or remove it with --replace or your client's option for that")
 	}
-	return nil
+	isLost := map[string]bool{
+		"filter":          have.Filter != "",
+		"filterOn":        have.FilterOnPayload && want.Filter != "",
+		"snsEnvelope":     have.SNSEnvelope,
+		"deadLetterQueue": have.DeadLetterQueue != "",
+		"unordered":       have.Unordered,
+	}
+	if p := c.refuseOmissions(isLost); p != nil {
+		return p
+	}
+	return c.checkSubscription(c.queue, have, want)
 }
 
 func unsubscribe(c *request) *problem {

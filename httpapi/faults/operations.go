@@ -103,12 +103,13 @@ func operationNamed(name string) *operation {
 	return nil
 }
 
-func operationNames() string {
+// Operations returns the names of the operations and of their sets, which a rule can select.
+func Operations() []string {
 	names := make([]string, len(operations))
 	for i, op := range operations {
 		names[i] = op.name
 	}
-	return strings.Join(append(names, setReceives, setSettlements), ", ")
+	return append(names, setReceives, setSettlements)
 }
 
 // target describes a request for the rules to match. It is zero if the API has no such

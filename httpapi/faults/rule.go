@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"hash/fnv"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
@@ -37,6 +39,9 @@ const (
 	before = "before"
 	after  = "after"
 )
+
+// Names returns the names of all faults.
+func Names() []string { return slices.Sorted(maps.Keys(timing)) }
 
 // timing lists when each fault can be injected. The first entry is the default.
 var timing = map[string][]string{
@@ -315,7 +320,7 @@ func (s *spec) checkTarget() error {
 	if s.Operation != "" {
 		op := operationNamed(s.Operation)
 		if op == nil {
-			return fmt.Errorf("the operation %q is unknown; use one of %s", s.Operation, operationNames())
+			return fmt.Errorf("the operation %q is unknown; use one of %s", s.Operation, strings.Join(Operations(), ", "))
 		}
 		if s.Queue != "" && !op.queue {
 			return fmt.Errorf("the operation %s names no queue, so the rule would never match: omit the queue", s.Operation)

@@ -14,6 +14,9 @@ func (f *Filter) Explain(m *Message) (matches bool, reason string) {
 	if failed == nil {
 		return true, "The filter matches."
 	}
+	if f.CannotRead(m) {
+		return false, "The filter cannot read the payload, which is not a JSON object, so the publish is refused."
+	}
 	return false, "The filter does not match, because " + f.objection(failed, m) + "."
 }
 

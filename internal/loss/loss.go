@@ -7,6 +7,7 @@ package loss
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -57,6 +58,22 @@ func OfWindow(have, want int) []string {
 	return []string{"forgets the deduplication keys of the last " + Span(have)}
 }
 
+// OfMove returns what a move loses that can reach the named queues, which coalesce.
+func OfMove(coalescing []string) []string {
+	const named = 3
+	if len(coalescing) == 0 {
+		return nil
+	}
+	names := slices.Compact(slices.Sorted(slices.Values(coalescing)))
+	if len(names) > named {
+		names = append(names[:named], "...")
+	}
+	return []string{"keeps only the newest waiting message of each group in the queues that coalesce (" + strings.Join(names, ", ") + ")"}
+}
+
+// CoalescedDeadLetters says why a queue that coalesces cannot be a dead-letter queue. Its subject is that queue.
+const CoalescedDeadLetters = "coalesces, so it would keep only the last dead letter of each group. Choose another dead-letter queue"
+
 // OfSpoolUpdate returns what a spool loses when its maximum retention changes.
 func OfSpoolUpdate(have, want int, c Contents) []string {
 	if c.Queues == 0 || !IsShorter(want, have) {
@@ -80,6 +97,11 @@ func OfSpoolDeletion(c Contents) (losses []string) {
 		losses = append(losses, fmt.Sprintf("deletes all of its schedules (%d)", c.Schedules))
 	}
 	return losses
+}
+
+// OfRefiltering returns what a topic loses when several of its filters change.
+func OfRefiltering() []string {
+	return []string{"changes before the topic's other filters, so an event that moves between queues may reach neither meanwhile (to avoid that, first apply only the wider filter)"}
 }
 
 // OfScheduleDeletion returns what is lost with a schedule.

@@ -19,9 +19,10 @@ type filters struct {
 	bytes        int        // the total length of the filters' source texts
 }
 
-// numbered is a filter with the number of its subscription.
+// numbered is a filter with the number and the queue of its subscription.
 type numbered struct {
 	number uint64
+	queue  string
 	*filter.Filter
 }
 
@@ -61,7 +62,7 @@ func compile(t *fsm.TopicStats) (*filters, error) {
 		if err != nil {
 			return nil, fsm.NotAppliedError(fmt.Sprintf("this node does not understand the filter of the subscription %s: %v", s.Queue, err))
 		}
-		f.all = append(f.all, numbered{s.Number, compiled})
+		f.all = append(f.all, numbered{s.Number, s.Queue, compiled})
 		f.onAttributes = f.onAttributes || !s.FilterOnPayload
 		f.bytes += len(s.Filter)
 	}
@@ -72,17 +73,22 @@ func compile(t *fsm.TopicStats) (*filters, error) {
 // route evaluates the filters for a publish command, and records in c.Route which subscriptions do not
 // match. For an ordered batch, it does so for each send. It replaces fields of c, but does not modify the
 // data that those fields point to. If f is nil, the command needs no change.
-func (f *filters) route(c *fsm.Command) {
+//
+// If isStrict is set, route returns the queue of a filter that cannot read the payload, and otherwise "". An ordered
+// batch then ends before that send.
+func (f *filters) route(c *fsm.Command, isStrict bool) (unreadableFor string) {
 	if f == nil {
-		return
+		return ""
 	}
 	if c.Op == fsm.OpSendInOrder {
-		sends := slices.Clone(c.Sends())
-		for i := range sends {
-			f.route(&sends[i])
+		c.Ordered = &fsm.OrderedSends{Sends: slices.Clone(c.Sends())}
+		for i := range c.Ordered.Sends {
+			if queue := f.route(&c.Ordered.Sends[i], isStrict); queue != "" {
+				c.Ordered.Sends = c.Ordered.Sends[:i]
+				return queue
+			}
 		}
-		c.Ordered = &fsm.OrderedSends{Sends: sends}
-		return
+		return ""
 	}
 	route := &fsm.Route{Filters: f.version}
 	if c.Route != nil {
@@ -95,11 +101,16 @@ func (f *filters) route(c *fsm.Command) {
 	message := filter.NewMessage(attributes, c.Payload)
 	message.Tenant = c.Envelope.Tenant()
 	for _, s := range f.all {
-		if !s.Match(message) {
-			route.Excluded = append(route.Excluded, s.number)
+		if s.Match(message) {
+			continue
 		}
+		if isStrict && s.CannotRead(message) {
+			return s.queue
+		}
+		route.Excluded = append(route.Excluded, s.number)
 	}
 	c.Route = route
+	return ""
 }
 
 // tagAttributeType is the tag of a field that the SQS adapter stores with a message (see

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/filter"
 )
 
 // retryTimeout is how long a publish is retried while its topic's filters keep changing.
@@ -56,9 +57,9 @@ func (r *Router) Do(ctx context.Context, cs []fsm.Command) []fsm.Outcome {
 		open[i] = i
 	}
 	begun := time.Now()
-	open = r.attempt(ctx, r.localFilters, cs, open, outs)
+	open = r.attempt(ctx, fromLocal, cs, open, outs)
 	for len(open) > 0 {
-		if open = r.attempt(ctx, r.currentFilters, cs, open, outs); time.Since(begun) > retryTimeout {
+		if open = r.attempt(ctx, fromLeader, cs, open, outs); time.Since(begun) > retryTimeout {
 			break
 		}
 	}
@@ -68,8 +69,8 @@ func (r *Router) Do(ctx context.Context, cs []fsm.Command) []fsm.Outcome {
 // Preview adds the route that this node's filters give a publish, without proposing it. If the filters
 // cannot be read, the route excludes no subscription.
 func (r *Router) Preview(ctx context.Context, c *fsm.Command) {
-	if f, err := r.localFilters(ctx, c.Spool, c.Topic); err == nil {
-		f.route(c)
+	if f, err := r.filters(ctx, fromLocal, c.Spool, c.Topic); err == nil {
+		f.route(c, false)
 	}
 }
 
@@ -82,8 +83,13 @@ func Publishes(c *fsm.Command) bool {
 	return false
 }
 
-// source is a function that returns the filters of a topic, or nil if the topic has none.
-type source func(ctx context.Context, spool, topic string) (*filters, error)
+// source says whose filters an attempt uses.
+type source uint8
+
+const (
+	fromLocal  source = iota // the newest that this node knows
+	fromLeader               // the current ones
+)
 
 // attempt routes and proposes the commands of cs whose indexes are listed in open, and stores their
 // outcomes in outs. It returns the indexes of the commands that must be routed again, because they were
@@ -91,7 +97,9 @@ type source func(ctx context.Context, spool, topic string) (*filters, error)
 // not applied.
 func (r *Router) attempt(ctx context.Context, from source, cs []fsm.Command, open []int, outs []fsm.Outcome) (stale []int) {
 	var topics onceEach
-	routed, indexes := make([]fsm.Command, 0, len(open)), open[:0]
+	routed, indexes := make([]fsm.Command, 0, len(open)), make([]int, 0, len(open))
+	refusals := map[int]fsm.Outcome{} // for the first send that was cut from each ordered batch
+	isStrict := filter.IsStrict(ctx)
 	for _, i := range open {
 		c := cs[i]
 		if !checkFilters(&c) {
@@ -99,12 +107,21 @@ func (r *Router) attempt(ctx context.Context, from source, cs []fsm.Command, ope
 			continue
 		}
 		if Publishes(&c) {
-			f, err := topics.get(ctx, from, c.Spool, c.Topic)
+			f, err := topics.get(ctx, r, from, c.Spool, c.Topic)
 			if err != nil {
 				outs[i] = fsm.Outcome{Err: err}
 				continue
 			}
-			f.route(&c)
+			switch queue := f.route(&c, isStrict); {
+			case queue == "":
+			case from == fromLocal: // The filter may be gone, and no command will be applied that could reveal that.
+				return open
+			case len(c.Sends()) == 0:
+				outs[i] = unreadable(queue)
+				continue
+			default:
+				refusals[i] = unreadable(queue)
+			}
 		}
 		routed, indexes = append(routed, c), append(indexes, i)
 	}
@@ -117,9 +134,16 @@ func (r *Router) attempt(ctx context.Context, from source, cs []fsm.Command, ope
 		} else if mayHaveEffect(&out) {
 			stale = nil
 		}
+		if refusal, wasCut := refusals[indexes[n]]; wasCut && out.Err == nil && out.Result.Code == fsm.CodeOK {
+			out.Extend(refusal)
+		}
 		outs[indexes[n]] = out
 	}
 	return stale
+}
+
+func unreadable(queue string) fsm.Outcome {
+	return fsm.Outcome{Result: fsm.Result{Code: fsm.CodeUnreadablePayload, Queue: &fsm.QueueInfo{Name: queue}}}
 }
 
 // mayHaveEffect reports whether a command has changed the state, or may still do so. An ordered batch can
@@ -141,19 +165,22 @@ type lookup struct {
 	err          error
 }
 
-func (o *onceEach) get(ctx context.Context, from source, spool, topic string) (*filters, error) {
+func (o *onceEach) get(ctx context.Context, r *Router, from source, spool, topic string) (*filters, error) {
 	for _, l := range *o {
 		if l.spool == spool && l.topic == topic {
 			return l.filters, l.err
 		}
 	}
-	f, err := from(ctx, spool, topic)
+	f, err := r.filters(ctx, from, spool, topic)
 	*o = append(*o, lookup{spool, topic, f, err})
 	return f, err
 }
 
-// localFilters returns the newest filters that this node knows without asking the leader.
-func (r *Router) localFilters(ctx context.Context, spool, topic string) (*filters, error) {
+// filters returns the filters of a topic, or nil if it has none.
+func (r *Router) filters(ctx context.Context, from source, spool, topic string) (*filters, error) {
+	if from == fromLeader {
+		return r.load(ctx, r.cfg.Read, spool, topic)
+	}
 	version := r.cfg.LocalVersion(spool, topic)
 	if version == (fsm.FilterVersion{}) {
 		return nil, nil
@@ -162,11 +189,6 @@ func (r *Router) localFilters(ctx context.Context, spool, topic string) (*filter
 		return f, nil
 	}
 	return r.load(ctx, r.cfg.ReadStale, spool, topic)
-}
-
-// currentFilters returns the filters that the leader has.
-func (r *Router) currentFilters(ctx context.Context, spool, topic string) (*filters, error) {
-	return r.load(ctx, r.cfg.Read, spool, topic)
 }
 
 // load reads a topic and returns its compiled filters. It returns nil if the topic has no filters or

@@ -1,16 +1,19 @@
 package publish
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/filter"
 )
 
 // rig is a test fixture with a [Router] on a simulated follower. The follower applies the leader's
@@ -73,9 +76,9 @@ func (r *rig) propose(_ context.Context, cs []fsm.Command) (outs []fsm.Outcome) 
 	return outs
 }
 
-func (r *rig) subscribe(queue, filter string) {
+func (r *rig) subscribe(queue, policy string) {
 	r.t.Helper()
-	r.must(fsm.Command{Op: fsm.OpSubscribe, Topic: "events", Queue: queue, Subscription: &fsm.Subscription{Filter: filter, FilterOnPayload: true}})
+	r.must(fsm.Command{Op: fsm.OpSubscribe, Topic: "events", Queue: queue, Subscription: &fsm.Subscription{Filter: policy, FilterOnPayload: true}})
 }
 
 // holds receives all messages of a queue, and fails the test unless their payloads equal want.
@@ -253,6 +256,51 @@ func BenchmarkRouteWith100AttributeFilters(b *testing.B) {
 		b.Fatal(err)
 	}
 	for b.Loop() {
-		f.route(&fsm.Command{Op: fsm.OpSend, Envelope: envelope})
+		f.route(&fsm.Command{Op: fsm.OpSend, Envelope: envelope}, true)
+	}
+}
+
+func (r *rig) strictly(cs ...fsm.Command) []fsm.Outcome {
+	return r.Do(filter.Strictly(r.t.Context()), cs)
+}
+
+func TestAnUnreadablePublishIsRefusedAndKeepsItsKeyFree(t *testing.T) {
+	r := newRig(t, "all", "ones")
+	r.subscribe("ones", `{"n":[1]}`) // The follower does not know this filter yet.
+	broken, corrected := publish(`{"n":1,"m":NaN}`), publish(one)
+	broken.Keyed, corrected.Keyed = true, true
+	if out := r.strictly(broken)[0]; out.Result.Code != fsm.CodeUnreadablePayload || out.Result.Queue.Name != "ones" {
+		t.Errorf("%+v", out)
+	}
+	r.publishes(2, corrected)
+	r.publishes(2, publish("text from SNS"))
+	r.holds("ones", one)
+	r.holds("all", one, "text from SNS")
+}
+
+func TestAFilterThatIsGoneRefusesNothing(t *testing.T) {
+	r := newRig(t, "q")
+	r.subscribe("q", `{"n":[1]}`)
+	r.catchUp()
+	r.subscribe("q", "")
+	r.strictly(publish(one), publish("text"))
+	r.holds("q", one, "text")
+}
+
+func TestAnOrderedBatchEndsAtAnUnreadableSend(t *testing.T) {
+	for stored := range 3 {
+		r := newRig(t, "q")
+		r.subscribe("q", `{"n":[1]}`)
+		r.catchUp()
+		sends := []fsm.Command{publish(one), publish(one), publish(one), publish(one)}
+		sends[stored].Payload = "text"
+		out := r.strictly(fsm.SendInOrder(sends))[0]
+		for i := range sends {
+			want := []fsm.Code{fsm.CodeOK, fsm.CodeUnreadablePayload, fsm.CodePredecessorFailed}[1+cmp.Compare(i, stored)]
+			if got := out.Item(i); got.Err != nil || got.Result.Code != want {
+				t.Errorf("send %d with text at %d: %+v, want code %d", i, stored, got, want)
+			}
+		}
+		r.holds("q", slices.Collect(slices.Values(slices.Repeat([]string{one}, stored)))...)
 	}
 }

@@ -46,6 +46,7 @@ var excused = map[string][]string{
 	"It is not written to the log.":                                            {"Command.Since"},
 	"A node proposes nothing before OpInit.":                                   {"CodeNotInitialised"},
 	"It enters no log, and only producers retry their keys in time.":           {"CodeDedupInFlight"},
+	"It enters no log, and only a request of the HTTP API asks for it.":        {"CodeUnreadablePayload"},
 	"Only a Status has it.":                                                    {"CodeMessageNotFound"},
 	"Only Result.Item returns it.":                                             {"CodePredecessorFailed"},
 	"It belongs to the stores of channels' keys, which package channel tests.": {"Command.StoresVersion"},

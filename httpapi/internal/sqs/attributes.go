@@ -276,6 +276,9 @@ func setQueueAttributes(c *Call) *wire.Error {
 		}
 		return unlessDifferent(c.differentAttribute(q, given))
 	}
+	if err := c.checkContentDedup(given); err != nil {
+		return err
+	}
 	err = c.update(func(next *metadata, patch *fsm.Patch) *wire.Error {
 		next.ModifiedAtMs = time.Now().UnixMilli()
 		return c.applyAttributes(given, next, patch)

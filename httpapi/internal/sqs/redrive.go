@@ -86,6 +86,9 @@ func (c *Call) setRedrive(text string, patch *fsm.Patch) *wire.Error {
 	if name == c.Queue { // A queue that is its own dead-letter queue retries forever, like a queue without a policy.
 		return c.setRedrive("", patch)
 	}
+	if err := c.checkTarget(target); err != nil {
+		return err
+	}
 	patch.Set |= fsm.FieldMaxRetries
 	patch.To.DeadLetterQueue, patch.To.MaxRetries, patch.To.UnlimitedRetries = name, policy.receives-1, false
 	return nil

@@ -151,6 +151,12 @@ func (c *Call) subscribeCommand(t topic, was *fsm.SubscriptionInfo, attributes m
 	if name != c.Queue {
 		s.DeadLetterQueue = name
 	}
+	keepsTarget := was != nil && (outdated(was) || was.DeadLetterQueue == s.DeadLetterQueue)
+	if s.DeadLetterQueue != "" && !keepsTarget {
+		if refusal := c.checkSubscriptionTarget(s.DeadLetterQueue); refusal != nil {
+			return nil, refusal
+		}
+	}
 	if was == nil || outdated(was) {
 		s.Unordered = c.fifo() && !isFIFO(c.Queue)
 	}

@@ -77,6 +77,7 @@ const (
 	Unauthenticated      Kind = "unauthenticated"
 	UnknownHeader        Kind = "unknown_header"
 	UpgradePending       Kind = "upgrade_pending"
+	WouldLose            Kind = "would_lose"
 
 	// These kinds concern results.
 	MessageNotFound  Kind = "message_not_found"
@@ -95,6 +96,7 @@ const (
 	TopicLimit           Kind = "topic_limit"
 	TopicNotFound        Kind = "topic_not_found"
 	TopicReplaced        Kind = "topic_replaced"
+	UnreadablePayload    Kind = "unreadable_payload"
 
 	// These kinds concern API keys, channels and connectors.
 	ChannelLimit      Kind = "channel_limit"
@@ -138,7 +140,7 @@ type Error struct {
 // Details holds the additional fields of certain error kinds.
 type Details struct {
 	Header     string `json:"header"`     // for UnknownHeader: the rejected header
-	Queue      string `json:"queue"`      // for QueueNotFound: the missing queue
+	Queue      string `json:"queue"`      // for QueueNotFound: the missing queue; for UnreadablePayload: the one whose filter cannot read it
 	Topic      string `json:"topic"`      // for TopicNotFound: the missing topic
 	UID        string `json:"uid"`        // for QueueReplaced and TopicReplaced: the current uid
 	ID         string `json:"id"`         // for DedupClaimed: the message that has the key
@@ -147,6 +149,7 @@ type Details struct {
 	MaxSeconds int64  `json:"maxSeconds"` // for RetentionLimit: the longest retention allowed
 	Node       string `json:"node"`       // for NodeFull and cluster changes: the node concerned
 	Path       string `json:"path"`       // for InvalidConfig: the location of the mistake in the document
+	Loss       string `json:"loss"`       // for WouldLose: what the change does, as in [Losses]
 }
 
 // Error returns the message, followed by the kind if there is one.

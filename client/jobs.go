@@ -42,6 +42,9 @@ type Job struct {
 
 	ReasonFilter
 
+	// RefuseLosses makes a MoveAll fail with [WouldLose] if it can reach a queue that coalesces.
+	RefuseLosses bool `json:"-"`
+
 	// FirstID and LastID, if both are set, select only the messages with ids in this inclusive
 	// range. The server does not return them.
 	FirstID string `json:"firstId,omitempty"`
@@ -88,7 +91,7 @@ func (c *Client) OpenJob(ctx context.Context, queue string, j Job) (Job, error) 
 		Expected         int64  `json:"expected,omitempty"`
 		ReasonFilter
 	}{j.Action, j.State, j.To, j.AsOf, j.ToOrigin, j.PerSecond, j.RestartRetention, j.Tenant, j.FirstID, j.LastID, j.IncludeLater, j.Expected, j.ReasonFilter}
-	return fetch[Job](ctx, c, call{effect: once, method: http.MethodPut, path: c.jobPath(queue, j.ID)}.withJSON(body))
+	return fetch[Job](ctx, c, call{effect: once, method: http.MethodPut, path: c.jobPath(queue, j.ID)}.withJSON(body).losingOnlyIf(!j.RefuseLosses))
 }
 
 // checkTenantOf keeps an empty Tenant from discarding every tenant's messages.

@@ -14,6 +14,14 @@ type Losses struct {
 	Delete []string `json:"delete"`
 }
 
+// losingOnlyIf has the cluster refuse a change with [WouldLose] if it has losses, unless the caller accepts them.
+func (k call) losingOnlyIf(accepted bool) call {
+	if !accepted {
+		k.prefer("no-loss")
+	}
+	return k
+}
+
 func lossesAt(path string) call { return call{method: http.MethodPost, path: path + "/losses"} }
 
 // fetchLosses rejects a response without both lists, which would otherwise say that nothing is lost.

@@ -50,6 +50,9 @@ type Settings struct {
 	// ResultRetentionSeconds is how long the queue keeps the status and the result of a finished message. With 0, the
 	// default, it keeps none.
 	ResultRetentionSeconds *int `json:"resultRetentionSeconds,omitempty"`
+
+	// Force lets an update delete messages or results, or forget deduplication keys. Without it, that fails with [WouldLose].
+	Force bool `json:"-"`
 }
 
 // body returns the settings in the form that the API expects. The API removes a setting whose value is
@@ -219,7 +222,7 @@ func (c *Client) CreateQueue(ctx context.Context, queue string, s Settings) (Que
 }
 
 // UpdateQueue changes the given settings, of which there must be at least one. Changing the deduplication
-// window makes the queue forget all its deduplication keys.
+// window makes the queue forget all its deduplication keys, and so needs [Settings.Force].
 func (c *Client) UpdateQueue(ctx context.Context, queue string, s Settings) (Queue, error) {
 	return c.UpdateQueueByUID(ctx, queue, "", s)
 }
@@ -229,7 +232,7 @@ func (c *Client) UpdateQueue(ctx context.Context, queue string, s Settings) (Que
 func (c *Client) UpdateQueueByUID(ctx context.Context, queue, uid string, s Settings) (Queue, error) {
 	q := url.Values{}
 	set(q, "uid", uid)
-	return fetch[Queue](ctx, c, call{effect: everyTime, method: http.MethodPatch, path: c.queuePath(queue), query: q}.withJSON(s.body()))
+	return fetch[Queue](ctx, c, call{effect: everyTime, method: http.MethodPatch, path: c.queuePath(queue), query: q}.withJSON(s.body()).losingOnlyIf(s.Force))
 }
 
 // Queue returns a queue and its settings.

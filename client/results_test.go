@@ -140,7 +140,7 @@ func TestAWorkerAcksAfterResultsAreTurnedOff(t *testing.T) {
 	s := newSpool(t, address, keepResults)
 	s.submit(text("x"))
 	s.work(client.Consumer{Handle: client.WithResult(func(ctx context.Context, _ *client.Delivery) (string, error) {
-		_, err := s.UpdateQueue(ctx, "q", client.Settings{ResultRetentionSeconds: new(0)})
+		_, err := s.UpdateQueue(ctx, "q", client.Settings{ResultRetentionSeconds: new(0), Force: true})
 		return "done", err
 	})})
 	await(t, s.Client, "q", func(s client.Stats) bool { return s.AckedTotal == 1 })

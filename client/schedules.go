@@ -28,6 +28,9 @@ type ScheduleSettings struct {
 	Tenant       string            `json:"tenant,omitempty"`
 	DelaySeconds int               `json:"delaySeconds,omitempty"`
 	Priority     int               `json:"priority,omitempty"`
+
+	// Replace lets an empty field remove that setting of an existing schedule. Without it, that fails with [WouldLose].
+	Replace bool `json:"-"`
 }
 
 // Schedule describes an existing schedule. The cluster stores its message once for each tick, and adds the
@@ -66,7 +69,7 @@ func (c *Client) schedulePath(name string) string {
 // PutSchedule creates a schedule or replaces its settings. Equal settings change nothing and a pause stays
 // in effect, so an application can call it at every start.
 func (c *Client) PutSchedule(ctx context.Context, name string, s ScheduleSettings) (Schedule, error) {
-	return fetch[Schedule](ctx, c, call{effect: once, method: http.MethodPut, path: c.schedulePath(name)}.withJSON(s))
+	return fetch[Schedule](ctx, c, call{effect: once, method: http.MethodPut, path: c.schedulePath(name)}.withJSON(s).losingOnlyIf(s.Replace))
 }
 
 // Schedule returns a schedule.

@@ -16,6 +16,8 @@ type SpoolSettings struct {
 	MaxSchedules        *int64 `json:"maxSchedules,omitempty"`
 	MaxRetentionSeconds *int   `json:"maxRetentionSeconds,omitempty"`
 	Suspended           *bool  `json:"suspended,omitempty"` // A suspended spool rejects every request for its queues.
+
+	Force bool `json:"-"` // see [Settings.Force]
 }
 
 // Spool describes an existing spool, which is a namespace of queues and topics with its own quotas. A
@@ -53,7 +55,7 @@ func (c *Client) CreateSpool(ctx context.Context, spool string, s SpoolSettings)
 
 // UpdateSpool changes the given settings, of which there must be at least one.
 func (c *Client) UpdateSpool(ctx context.Context, spool string, s SpoolSettings) (Spool, error) {
-	return fetch[Spool](ctx, c, call{effect: everyTime, method: http.MethodPatch, path: spoolPath(spool)}.withJSON(s))
+	return fetch[Spool](ctx, c, call{effect: everyTime, method: http.MethodPatch, path: spoolPath(spool)}.withJSON(s).losingOnlyIf(s.Force))
 }
 
 // Spool returns a spool, even if it is suspended.

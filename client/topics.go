@@ -15,6 +15,8 @@ import (
 type TopicSettings struct {
 	DedupWindowSeconds *int  `json:"dedupWindowSeconds,omitempty"` // The default is 300. With 0, the topic rejects publishes that have a key.
 	RequireMatch       *bool `json:"requireMatch,omitempty"`       // If true, a publish that would reach no queue fails with [NoSubscription].
+
+	Force bool `json:"-"` // see [Settings.Force]
 }
 
 // AppliedTopicSettings holds all current settings of a topic.
@@ -67,6 +69,8 @@ type SubscribeOptions struct {
 
 	// RemoveFilter lets an empty Filter replace the filter of an existing subscription.
 	RemoveFilter bool `json:"-"`
+	// Replace lets every empty field remove that option of an existing subscription.
+	Replace bool `json:"-"`
 }
 
 // Subscription describes an existing subscription. The totals count from its creation.
@@ -152,12 +156,12 @@ func (c *Client) CreateTopicWith(ctx context.Context, topic string, s TopicSetti
 }
 
 // UpdateTopic changes the given settings, of which there must be at least one. Changing the
-// deduplication window makes the topic forget all its keys. If uid is not empty, UpdateTopic
-// fails with [TopicReplaced] unless the topic has that uid.
+// deduplication window makes the topic forget all its keys, and so needs [TopicSettings.Force]. If uid is not empty,
+// UpdateTopic fails with [TopicReplaced] unless the topic has that uid.
 func (c *Client) UpdateTopic(ctx context.Context, topic, uid string, s TopicSettings) (Topic, error) {
 	q := url.Values{}
 	set(q, "uid", uid)
-	return fetch[Topic](ctx, c, call{effect: everyTime, method: http.MethodPatch, path: c.topicPath(topic), query: q}.withJSON(s))
+	return fetch[Topic](ctx, c, call{effect: everyTime, method: http.MethodPatch, path: c.topicPath(topic), query: q}.withJSON(s).losingOnlyIf(s.Force))
 }
 
 // DeleteTopic removes a topic with its subscriptions and deduplication keys. Messages that were published
@@ -181,8 +185,11 @@ func (c *Client) Topics(ctx context.Context, l List) (Page[Topic], error) {
 
 // Subscribe subscribes an existing queue to a topic, so that the queue gets a copy of each message
 // published from now on. If the subscription exists, Subscribe replaces all of its options, but fails
-// rather than remove its filter without [SubscribeOptions.RemoveFilter].
+// rather than remove one without [SubscribeOptions.Replace].
 func (c *Client) Subscribe(ctx context.Context, topic, queue string, o SubscribeOptions) (Subscription, error) {
+	if o.RemoveFilter && len(o.Filter) == 0 {
+		o.Filter = json.RawMessage("null")
+	}
 	// Turn off HTML escaping. The server stores the filter as text, and the operators < and > should stay
 	// readable there.
 	var body bytes.Buffer
@@ -192,10 +199,10 @@ func (c *Client) Subscribe(ctx context.Context, topic, queue string, o Subscribe
 		return Subscription{}, invalid(errors.New("the filter is not valid JSON"))
 	}
 	header := http.Header{"Content-Type": {"application/json"}}
-	if !o.RemoveFilter {
+	if !o.RemoveFilter && !o.Replace {
 		header.Set("Prefer", "keep-filter")
 	}
-	return fetch[Subscription](ctx, c, call{effect: once, method: http.MethodPut, path: c.subscriptionPath(topic, queue), header: header, body: body.Bytes()})
+	return fetch[Subscription](ctx, c, call{effect: once, method: http.MethodPut, path: c.subscriptionPath(topic, queue), header: header, body: body.Bytes()}.losingOnlyIf(o.Replace))
 }
 
 // Unsubscribe stops copying a topic's messages to a queue. The queue keeps the copies that it has.

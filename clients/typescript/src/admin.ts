@@ -6,7 +6,7 @@ import { hasKind, OutcomeUnknownError, requestError } from "./errors.js";
 import type { Fields } from "./link.js";
 import { encode, encodeTime, type MessageOptions } from "./message.js";
 import { checkMiddleware, type Middleware } from "./middleware.js";
-import { expectStatus, flag, Requests, resource } from "./requests.js";
+import { expectStatus, flag, preferring, Requests, resource } from "./requests.js";
 import type * as api from "./resources.js";
 import { History } from "./retry.js";
 import { idOf, namesMessage, Status } from "./status.js";
@@ -28,6 +28,16 @@ export interface CallOptions {
 export interface DeleteOptions extends CallOptions {
   /** Accepts that it does not exist, which also makes the deletion safe to retry. */
   missingOk?: boolean;
+}
+
+export interface UpdateOptions extends CallOptions {
+  /** Lets the change delete messages or results, or forget deduplication keys. Otherwise that throws `would_lose`. */
+  force?: boolean;
+}
+
+export interface ReplaceOptions extends CallOptions {
+  /** Lets the call remove the settings that it omits. Otherwise that throws `would_lose`. */
+  replace?: boolean;
 }
 
 interface HandleOptions extends CallOptions {
@@ -137,7 +147,7 @@ export class Admin<P extends object> {
 
   /**
    * Creates a queue. With `existOk`, an existing queue gets the given settings and keeps its others. If that would delete
-   * messages or forget deduplication keys, it throws `queue_exists`, and `updateQueue` has to make the change.
+   * messages or forget deduplication keys, it throws `queue_exists`, and `updateQueue` has to force the change.
    */
   async createQueue(
     queue: string,
@@ -158,7 +168,8 @@ export class Admin<P extends object> {
       if (Object.values(settings).every((value) => value === undefined)) return this.getQueue(queue, { signal });
       const losses = await this.#losses(queue, settings, { signal });
       if (losses.length === 0) return this.call({ ...request, method: "PATCH" }, { signal });
-      requestError(error).message += ` Changing it ${losses.join(", and ")}. To accept that, call updateQueue.`;
+      requestError(error).message +=
+        ` Changing it ${losses.join(", and ")}. To accept that, call updateQueue with force: true.`;
       throw error;
     }
   }
@@ -168,15 +179,18 @@ export class Admin<P extends object> {
       return await this.call(this.requests.queueLosses(queue, settings), options);
     } catch (error) {
       requestError(error).message +=
-        " The queue exists, and was not changed, because the request for its losses failed. To change it without that check, call updateQueue.";
+        " The queue exists, and was not changed, because the request for its losses failed. To change it without that check, call updateQueue with force: true.";
       throw error;
     }
   }
 
   /** Changes the given settings, and removes those that are `null`. */
-  async updateQueue(queue: string, settings: api.QueueSettings, options?: CallOptions): Promise<api.Queue> {
-    const request = resource<api.Queue>("PATCH", this.requests.queue(queue), "uid", settings);
-    return this.call({ ...request, idempotent: false }, options);
+  async updateQueue(queue: string, settings: api.QueueSettings, options?: UpdateOptions): Promise<api.Queue> {
+    return this.#update(resource<api.Queue>("PATCH", this.requests.queue(queue), "uid", settings), options);
+  }
+
+  #update<T>(request: Request<T>, { force, ...options }: UpdateOptions = {}): Promise<T> {
+    return this.call(preferring({ ...request, idempotent: false }, { "no-loss": !force }), options);
   }
 
   /** Returns a queue with its `settings` and `stats`. */
@@ -353,9 +367,8 @@ export class Admin<P extends object> {
   }
 
   /** Changes the given settings. */
-  async updateTopic(topic: string, settings: api.TopicSettings, options?: CallOptions): Promise<api.Topic> {
-    const request = resource<api.Topic>("PATCH", this.requests.topic(topic), "uid", settings);
-    return this.call({ ...request, idempotent: false }, options);
+  async updateTopic(topic: string, settings: api.TopicSettings, options?: UpdateOptions): Promise<api.Topic> {
+    return this.#update(resource<api.Topic>("PATCH", this.requests.topic(topic), "uid", settings), options);
   }
 
   /** Returns a topic with its `settings`, `stats` and `subscriptions`. */
@@ -375,16 +388,16 @@ export class Admin<P extends object> {
 
   /**
    * Copies later publishes that match the filter to a queue. It replaces that queue's earlier subscription, but fails
-   * rather than remove its filter without `removeFilter`.
+   * rather than remove one of its settings without `replace`. `removeFilter` allows that only for the filter.
    */
   async subscribe(
     topic: string,
     queue: string,
     settings: api.SubscriptionSettings = {},
-    { removeFilter, ...options }: CallOptions & { removeFilter?: boolean } = {},
+    { removeFilter, replace, ...options }: ReplaceOptions & { removeFilter?: boolean } = {},
   ): Promise<api.Subscription> {
     const { filter, ...rest } = settings;
-    let body = JSON.stringify(settings, (_, value) => {
+    let body = JSON.stringify(removeFilter ? { ...rest, filter: filter ?? null } : settings, (_, value) => {
       if (typeof value === "bigint" || (typeof value === "number" && Math.abs(value) > Number.MAX_SAFE_INTEGER)) {
         throw new TypeError(`JavaScript rounds numbers as large as ${value}. Pass the filter as JSON text.`);
       }
@@ -395,8 +408,7 @@ export class Admin<P extends object> {
       body = JSON.stringify({ filter: 0, ...rest }).replace("0", () => filter);
     }
     const request = resource<api.Subscription>("PUT", this.requests.subscription(topic, queue), "queue", body);
-    const headers = { ...request.headers, Prefer: removeFilter ? undefined : "keep-filter" };
-    return this.call({ ...request, headers }, options);
+    return this.call(preferring(request, { "keep-filter": !removeFilter && !replace, "no-loss": !replace }), options);
   }
 
   /** Stops copying a topic's messages to a queue. The queue keeps the copies that it has. */
@@ -408,7 +420,7 @@ export class Admin<P extends object> {
   async putSchedule<Q extends Name<P>>(
     name: string,
     definition: ScheduleDefinition<Q, P[Q]>,
-    options?: CallOptions,
+    { replace, ...options }: ReplaceOptions = {},
   ): Promise<api.Schedule> {
     checkOptions(
       definition,
@@ -434,7 +446,8 @@ export class Admin<P extends object> {
     const timing = { cron, timeZone, everySeconds: everyMs && everyMs / 1000, missed };
     const period = { startAt: encodeTime("startAt", startAt), endAt: encodeTime("endAt", endAt) };
     const all = { ...timing, ...period, ...fields, queue, topic, payloadBase64: body.toString("base64") };
-    return this.call(resource<api.Schedule>("PUT", this.requests.schedule(name), "state", all), options);
+    const request = resource<api.Schedule>("PUT", this.requests.schedule(name), "state", all);
+    return this.call(preferring(request, { "no-loss": !replace }), options);
   }
 
   /** Returns a schedule with its `state`, `lastTick` and `nextTicks`. */

@@ -1,5 +1,6 @@
 import type { SecureContextOptions } from "node:tls";
 import { checkMs, checkOptions, checkText } from "./check.js";
+import { variable } from "./environment.js";
 import type { Middleware } from "./middleware.js";
 
 export interface ClientOptions {
@@ -41,8 +42,8 @@ export function configure(options: ClientOptions): Config {
     "tls",
     "middleware",
   );
-  const { env } = process;
-  const { nodes = env.SPOOLER_API, apiKey = env.SPOOLER_KEY, spool = env.SPOOLER_SPOOL || "default" } = options;
+  const { nodes = variable("SPOOLER_API"), apiKey = variable("SPOOLER_KEY") } = options;
+  const { spool = variable("SPOOLER_SPOOL") ?? "default" } = options;
   const { timeoutMs = 10_000, retryForMs = 60_000, inOrder = false, preferLeader = true, tls = {} } = options;
   if (!nodes?.length) throw new TypeError("There is no API address. Pass nodes, or set SPOOLER_API.");
   if (!apiKey) throw new TypeError("There is no API key. Pass apiKey, or set SPOOLER_KEY.");

@@ -5,7 +5,15 @@
 
 /// <reference types="node" preserve="true" />
 
-export type { CallOptions, Cancellation, DeleteOptions, Lookup, ScheduleDefinition } from "./admin.js";
+export type {
+  CallOptions,
+  Cancellation,
+  DeleteOptions,
+  Lookup,
+  ReplaceOptions,
+  ScheduleDefinition,
+  UpdateOptions,
+} from "./admin.js";
 export { Client, type ReceiveOptions, type SendOptions, type Settlement } from "./client.js";
 export type { ClientOptions } from "./config.js";
 export type { CancelReason, Delivery, Inspected } from "./delivery.js";

@@ -347,7 +347,7 @@ function leasePreferences({ brief, guard }: Pick<Poll, "brief" | "guard">): Pref
   return { "brief-lease": brief, "guard-last-attempt": guard };
 }
 
-function preferring<T>(request: Request<T>, preferences: Preferences): Request<T> {
+export function preferring<T>(request: Request<T>, preferences: Preferences): Request<T> {
   const wanted = Object.keys(preferences).filter((name) => preferences[name]);
   return { ...request, headers: { ...request.headers, Prefer: wanted.join(", ") || undefined } };
 }

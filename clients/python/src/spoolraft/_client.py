@@ -3,7 +3,6 @@
 import contextlib
 import functools
 import math
-import os
 import secrets
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -14,6 +13,7 @@ from typing import Any, Literal, cast
 import urllib3
 
 from ._batch import Batch, Item, Outcomes
+from ._environment import variable
 from ._errors import BatchError, Error, OutcomeUnknown
 from ._lease import Receive
 from ._messages import (
@@ -33,7 +33,7 @@ from ._messages import (
 from ._middleware import Middleware, Sending, check_middleware, send_one_through, send_through
 from ._poll import Poll
 from ._process import per_process
-from ._requests import MAX_PAGE, Destination, Page, Requests, as_item, fits_headers, flag, size_of
+from ._requests import MAX_PAGE, Destination, Page, Requests, as_item, fits_headers, flag, losing_only_if, size_of
 from ._results import REPORT_FOR, report
 from ._shared_call import make_or_share
 from ._status import DedupKey, Ref, Status, WaitTimeout, encode_ref, id_of
@@ -73,8 +73,8 @@ class Client:
         pool: urllib3.PoolManager | None = None,
         middleware: Sequence[Middleware] = (),
     ) -> None:
-        nodes = os.environ.get("SPOOLER_API") if nodes is None else nodes
-        api_key = os.environ.get("SPOOLER_KEY") if api_key is None else api_key
+        nodes = variable("SPOOLER_API") if nodes is None else nodes
+        api_key = variable("SPOOLER_KEY") if api_key is None else api_key
         if not nodes:
             raise ValueError("no API address: pass nodes or set SPOOLER_API")
         if not api_key:
@@ -97,7 +97,7 @@ class Client:
             prefer_leader=prefer_leader,
             pool=pool,
         )
-        self._requests = Requests(spool or os.environ.get("SPOOLER_SPOOL") or "default")
+        self._requests = Requests(spool or variable("SPOOLER_SPOOL") or "default")
         self._waiter = per_process(functools.partial(Waiter, self._transport, self._requests))
 
     def __enter__(self) -> Client:
@@ -121,7 +121,7 @@ class Client:
         """Creates a queue. Settings have their names in the HTTP API, such as `maxRetries`.
 
         With `exist_ok`, an existing queue gets the given settings and keeps its others. If that would delete
-        messages or forget deduplication keys, it raises `queue_exists`, and `update_queue` has to make the change.
+        messages or forget deduplication keys, it raises `queue_exists`, and `update_queue` has to force the change.
         """
         end = _end(timeout)
         try:
@@ -134,7 +134,7 @@ class Client:
                 e.message += " To create or update it, pass exist_ok=True."
                 raise
             if losses := settings and (yield from self._losses(queue, settings, end)):
-                e.message += f" Changing it {', and '.join(losses)}. To accept that, call update_queue."
+                e.message += f" Changing it {', and '.join(losses)}. To accept that, call update_queue with force=True."
                 raise
         update = self._requests.queue("PATCH", queue, settings) if settings else self._requests.queue("GET", queue)
         return (yield from self._call(replace(update, idempotent=True), end))
@@ -144,13 +144,18 @@ class Client:
             return (yield from self._call(self._requests.queue_losses(queue, settings), end))
         except Error as e:
             e.message += " The queue exists, and was not changed, because the request for its losses failed."
-            e.message += " To change it without that check, call update_queue."
+            e.message += " To change it without that check, call update_queue with force=True."
             raise
 
     @blocking
-    def update_queue(self, /, queue: str, *, timeout: float | None = None, **settings: Any) -> Steps[dict[str, Any]]:
-        """Changes the given settings, and removes those that are `None`."""
-        return self._call(self._requests.queue("PATCH", queue, settings), _end(timeout))
+    def update_queue(
+        self, /, queue: str, *, force: bool = False, timeout: float | None = None, **settings: Any
+    ) -> Steps[dict[str, Any]]:
+        """Changes the given settings, and removes those that are `None`.
+
+        Without `force`, it raises `would_lose` rather than delete messages or results, or forget deduplication keys.
+        """
+        return self._call(losing_only_if(force, self._requests.queue("PATCH", queue, settings)), _end(timeout))
 
     @blocking
     def get_queue(self, queue: str, *, timeout: float | None = None) -> Steps[dict[str, Any]]:
@@ -322,9 +327,11 @@ class Client:
         return self._call(self._requests.topic("PUT", topic, settings), _end(timeout))
 
     @blocking
-    def update_topic(self, /, topic: str, *, timeout: float | None = None, **settings: Any) -> Steps[dict[str, Any]]:
-        """Changes the given settings."""
-        return self._call(self._requests.topic("PATCH", topic, settings), _end(timeout))
+    def update_topic(
+        self, /, topic: str, *, force: bool = False, timeout: float | None = None, **settings: Any
+    ) -> Steps[dict[str, Any]]:
+        """Changes the given settings. Without `force`, it raises `would_lose` rather than forget deduplication keys."""
+        return self._call(losing_only_if(force, self._requests.topic("PATCH", topic, settings)), _end(timeout))
 
     @blocking
     def get_topic(self, topic: str, *, timeout: float | None = None) -> Steps[dict[str, Any]]:
@@ -360,23 +367,25 @@ class Client:
         dead_letter_queue: str | None = None,
         unordered: bool = False,
         remove_filter: bool = False,
+        replace: bool = False,
         timeout: float | None = None,
     ) -> Steps[dict[str, Any]]:
         """Copies later publishes that match `filter` to a queue. It replaces that queue's earlier subscription.
 
-        It fails rather than remove that subscription's filter, unless `remove_filter` is true.
+        It fails rather than remove an option that you omit, unless `replace` is true. `remove_filter` allows that
+        only for the filter.
         """
         if not isinstance(filter, Mapping | None):
             raise TypeError(f"filter must be a mapping, not {type(filter).__name__}")
         fields = {
             "filter": dict(filter) if filter else None,
             "filterOn": filter_on,
-            "snsEnvelope": sns_envelope,
+            "snsEnvelope": sns_envelope or None,
             "deadLetterQueue": dead_letter_queue,
             "unordered": unordered or None,
         }
-        request = self._requests.subscribe(topic, queue, without_none(fields), remove_filter=remove_filter)
-        return self._call(request, _end(timeout))
+        request = self._requests.subscribe(topic, queue, without_none(fields), remove_filter=remove_filter or replace)
+        return self._call(losing_only_if(replace, request), _end(timeout))
 
     @blocking
     def unsubscribe(
@@ -405,12 +414,14 @@ class Client:
         attributes: Mapping[str, str] | None = None,
         group: str | None = None,
         tenant: str | None = None,
+        replace: bool = False,
         timeout: float | None = None,
     ) -> Steps[dict[str, Any]]:
         """Makes the cluster send a message to `queue` or `topic` at each tick of `cron`, or `every` so many seconds.
 
         It ticks from `start_at` on, from which an interval counts, and only before `end_at`. Both need a time zone.
         An equal schedule is left unchanged and a pause stays in effect, so call it at every start.
+        It raises `would_lose` rather than remove a setting that you omit, unless `replace` is true.
         """
         check_seconds("every", every)
         if every is not None and every != int(every):
@@ -421,7 +432,7 @@ class Client:
         timing = {"cron": cron, "timeZone": time_zone, "everySeconds": every and int(every), "missed": missed}
         message = Message(payload, delay=delay, priority=priority, attributes=attributes, group=group, tenant=tenant)
         request = self._requests.put_schedule(name, {**timing, **period, "queue": queue, "topic": topic}, message)
-        return self._call(request, _end(timeout))
+        return self._call(losing_only_if(replace, request), _end(timeout))
 
     @blocking
     def get_schedule(self, name: str, *, timeout: float | None = None) -> Steps[dict[str, Any]]:
@@ -622,6 +633,9 @@ class Client:
             return _all_sent(results)
 
         sending = Sending(to.operation, to.name, list(messages))
+        for message in sending.messages:
+            if not isinstance(message, Message):
+                raise TypeError(f"each item must be a Message, such as Message(payload), not {type(message).__name__}")
         end = _end(timeout)
         return send_through(self._middleware, sending, send)
 

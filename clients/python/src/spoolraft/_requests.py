@@ -147,7 +147,8 @@ class Requests:
     def subscribe(self, topic: str, queue: str, fields: Json, *, remove_filter: bool) -> Request[Json]:
         path = self._subscription(topic, queue)
         headers = {**JSON_HEADERS, "Prefer": None if remove_filter else "keep-filter"}
-        return Request("PUT", path, _read_subscription, headers=headers, body=_encode(fields))
+        body = {"filter": None, **fields} if remove_filter else fields
+        return Request("PUT", path, _read_subscription, headers=headers, body=_encode(body))
 
     def unsubscribe(self, topic: str, queue: str) -> Request[None]:
         return Request("DELETE", self._subscription(topic, queue), _read_nothing, idempotent=False)
@@ -327,6 +328,14 @@ def _resource(method: str, path: str, settings: Json | None) -> Request[Json]:
     body = None if settings is None else _encode(settings)
     headers = JSON_HEADERS if body else {}
     return Request(method, path, _read_resource, headers=headers, body=body, idempotent=method == "GET")
+
+
+def losing_only_if[T](accepted: bool, request: Request[T]) -> Request[T]:
+    """Has the cluster refuse a change with `would_lose` if it has losses, unless the caller accepts them."""
+    if accepted:
+        return request
+    earlier = request.headers.get("Prefer")
+    return replace(request, headers={**request.headers, "Prefer": f"{earlier}, no-loss" if earlier else "no-loss"})
 
 
 def _repeatable[T](request: Request[T]) -> Request[T]:

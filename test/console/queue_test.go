@@ -143,7 +143,7 @@ func TestHiddenCharactersAndBinaryPayloads(t *testing.T) {
 	b.press("Show all")
 	shows("0001d4c0  65 6e 64")
 
-	_, err := c.UpdateQueue(t.Context(), "orders", client.Settings{RetentionSeconds: new(4 * 24 * 3600)})
+	_, err := c.UpdateQueue(t.Context(), "orders", client.Settings{RetentionSeconds: new(4 * 24 * 3600), Force: true})
 	must(t, err)
 	wrong := page.AddScriptToEvaluateOnNewDocumentParams{Source: `const now = Date.now; Date.now = () => now() + 24 * 3600_000`}
 	if _, err := chromedp.Call(b.ctx, page.AddScriptToEvaluateOnNewDocument, wrong); err != nil {

@@ -288,7 +288,7 @@ func (n *neighbors) consume(ctx context.Context, queue string, result *[]byte) {
 // drainUntilAccepted empties the first large queue until it gets messages again.
 func (n *neighbors) drainUntilAccepted() {
 	if n.results {
-		_, err := n.api.UpdateQueue(n.t.Context(), largeName(0), client.Settings{ResultRetentionSeconds: new(1)})
+		_, err := n.api.UpdateQueue(n.t.Context(), largeName(0), client.Settings{ResultRetentionSeconds: new(1), Force: true})
 		n.must(err)
 	}
 	await.UntilState(n.t, "a drained queue accepts sends", func() (bool, string) {

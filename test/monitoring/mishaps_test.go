@@ -97,6 +97,7 @@ func (s scene) inSpool(path string) string { return "/v1/spools/" + s.name + pat
 func (s scene) deliveries() string         { return "/v1/channels/" + s.name + "/deliver" }
 
 func (s scene) updateQueue(settings client.Settings) {
+	settings.Force = true
 	_, err := s.client.UpdateQueue(s.t.Context(), "orders", settings)
 	must(s.t, err)
 }

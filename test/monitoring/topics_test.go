@@ -70,7 +70,7 @@ func evictSubscription(t *testing.T, c *client.Client) {
 
 // refuseQueueFile restarts a node with a file that exceeds the spool's quota.
 func refuseQueueFile(t *testing.T, nodes []*parts.Node, _ server) {
-	_, err := clientOf(t, nodes...).UpdateSpool(t.Context(), "default", client.SpoolSettings{MaxRetentionSeconds: new(60)})
+	_, err := clientOf(t, nodes...).UpdateSpool(t.Context(), "default", client.SpoolSettings{MaxRetentionSeconds: new(60), Force: true})
 	must(t, err)
 	dir := t.TempDir()
 	must(t, os.WriteFile(filepath.Join(dir, "archive.yaml"), []byte("retentionSeconds: 3600"), 0o600))

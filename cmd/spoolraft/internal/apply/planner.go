@@ -10,10 +10,11 @@ import (
 
 type planner struct {
 	Plan
-	spool    *Spool
-	declared map[Object]bool
-	prune    bool
-	mistakes []error
+	spool      *Spool
+	declared   map[Object]bool
+	coalescing map[string]bool // the queues whose files make them coalesce
+	prune      bool
+	mistakes   []error
 }
 
 // NewPlan returns the steps that make a spool match the files, or else every mistake that prevents that.
@@ -28,7 +29,7 @@ func NewPlan(files []queuefile.File, spool *Spool, prune bool) (*Plan, []error) 
 func planFiles(files []queuefile.File, spool *Spool, prune bool) *planner {
 	p := &planner{
 		Plan:  Plan{Spool: spool.Name, Steps: []Step{}, WithoutFile: []Object{}, Warnings: []string{}},
-		spool: spool, declared: map[Object]bool{}, prune: prune,
+		spool: spool, declared: map[Object]bool{}, coalescing: map[string]bool{}, prune: prune,
 	}
 	byKind := map[string][]*queuefile.File{}
 	for _, f := range files {

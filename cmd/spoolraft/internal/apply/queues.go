@@ -16,10 +16,23 @@ const queueActive = "active"
 func (p *planner) planQueues(files []*queuefile.File) {
 	p.createQueues(newFiles(files, p.spool.queues))
 	for _, f := range files {
+		p.coalescing[f.Name] = f.Settings.To.Coalesce != 0
+	}
+	for _, f := range files {
+		p.checkDeadLetterQueue(f, "deadLetterQueue", p.spool.queues[f.Name].Settings.DeadLetterQueue, f.Settings.To.DeadLetterQueue)
 		p.checkReference(f, "deadLetterQueue", Object{kindQueue, f.Settings.To.DeadLetterQueue})
 		if q, exists := p.spool.queues[f.Name]; exists {
 			p.updateQueue(f, q)
 		}
+	}
+}
+
+// checkDeadLetterQueue rejects a dead-letter queue that coalesces, unless the spool has that setting already.
+func (p *planner) checkDeadLetterQueue(f *queuefile.File, setting, have, want string) {
+	target, exists := p.spool.queues[want]
+	isStored := exists && have == want
+	if coalesces := p.coalescing[want] || target.Settings.Coalesce != ""; coalesces && !isStored {
+		p.reject(f, setting, "the queue %s %s", want, loss.CoalescedDeadLetters)
 	}
 }
 
@@ -75,7 +88,9 @@ func (p *planner) updateQueue(f *queuefile.File, q client.QueueCounts) {
 		Losses:  loss.OfQueueUpdate(httpapi.LossSettings(have, quota), httpapi.LossSettings(want, quota), q.Stats.Total),
 		Effects: p.effectsOfUpdate(f.Name, have, want),
 		run: func(ctx context.Context, api *client.Client) error {
-			_, err := api.UpdateQueueByUID(ctx, f.Name, q.UID, convert[client.Settings](clientFields(want, withExpiry(set))))
+			change := convert[client.Settings](clientFields(want, withExpiry(set)))
+			change.Force = true // The plan has the losses.
+			_, err := api.UpdateQueueByUID(ctx, f.Name, q.UID, change)
 			return err
 		},
 	})

@@ -49,6 +49,7 @@ func (p *planner) putSchedule(f *queuefile.File, twins []client.Schedule) {
 	step := Step{
 		Object: Object{kindSchedule, f.Name}, Changes: changes(scheduleFields(have.ScheduleSettings), scheduleFields(want)),
 		run: func(ctx context.Context, api *client.Client) error {
+			want.Replace = true // The plan shows what that removes.
 			_, err := api.PutSchedule(ctx, f.Name, want)
 			return err
 		},

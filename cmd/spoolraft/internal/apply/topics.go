@@ -11,6 +11,7 @@ import (
 	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/queuefile"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi"
 	"github.com/spoolraft/spoolraft/internal/filter"
 	"github.com/spoolraft/spoolraft/internal/loss"
 )
@@ -76,7 +77,9 @@ func (p *planner) updateTopic(t client.Topic, want client.AppliedTopicSettings) 
 		Object: Object{kindTopic, t.Name}, Changes: changed, Losses: loss.OfWindow(t.Settings.DedupWindowSeconds, want.DedupWindowSeconds),
 		Effects: p.effectsOfTopicUpdate(t, want),
 		run: func(ctx context.Context, api *client.Client) error {
-			_, err := api.UpdateTopic(ctx, t.Name, t.UID, convert[client.TopicSettings](patch))
+			change := convert[client.TopicSettings](patch)
+			change.Force = true // The plan has the losses.
+			_, err := api.UpdateTopic(ctx, t.Name, t.UID, change)
 			return err
 		},
 	})
@@ -87,7 +90,7 @@ func (p *planner) planSubscriptions(f *queuefile.File, present []client.Subscrip
 	existing := byName(present, func(s client.Subscription) string { return s.Queue })
 	var added, kept fsm.Subscribers
 	for _, s := range f.Topic.Subscriptions {
-		p.checkSubscription(f, s)
+		p.checkSubscription(f, s, existing[s.Queue].SubscribeOptions)
 		if _, exists := existing[s.Queue]; exists {
 			kept = append(kept, s)
 		} else {
@@ -98,23 +101,24 @@ func (p *planner) planSubscriptions(f *queuefile.File, present []client.Subscrip
 		p.reject(f, added[room].Queue, "the topic would have more than %d subscriptions before any is pruned: remove others first", fsm.MaxSubscriptions)
 	}
 	refiltered := slices.DeleteFunc(slices.Clone(kept), func(s fsm.Subscriber) bool { return filter.Equal(string(existing[s.Queue].Filter), s.Filter) })
-	if len(refiltered) > 1 {
-		p.warn("the filters of the topic %s change one after the other: to move events between them without a gap, first apply only the wider one", f.Name)
-	}
 	if losesAll := p.prune && len(present) > 0 && len(f.Topic.Subscriptions) == 0; losesAll {
 		p.warn("the topic %s will have no subscription, so it will reject every publish", f.Name)
 	}
 	for _, s := range slices.Concat(added, kept) {
 		have, exists := existing[s.Queue]
 		want := optionsOf(s.Subscription)
-		want.RemoveFilter = true // The plan shows that.
+		want.Replace = true // The plan shows what that removes.
 		changed := subscriptionChanges(have.SubscribeOptions, want)
 		effects := effectsOfNewSubscription(f, s, present)
 		if exists {
 			effects = effectsOfSubscriptionUpdate(f, s, changed)
 		}
+		var losses []string
+		if len(refiltered) > 1 && s == refiltered[0] {
+			losses = loss.OfRefiltering()
+		}
 		p.put(exists, Step{
-			Object: subscription(f.Name, s.Queue), Changes: changed, Effects: effects,
+			Object: subscription(f.Name, s.Queue), Changes: changed, Losses: losses, Effects: effects,
 			run: func(ctx context.Context, api *client.Client) error {
 				_, err := api.Subscribe(ctx, f.Name, s.Queue, want)
 				return err
@@ -123,9 +127,14 @@ func (p *planner) planSubscriptions(f *queuefile.File, present []client.Subscrip
 	}
 }
 
-func (p *planner) checkSubscription(f *queuefile.File, s fsm.Subscriber) {
+func (p *planner) checkSubscription(f *queuefile.File, s fsm.Subscriber, have client.SubscribeOptions) {
 	p.checkReference(f, s.Queue, Object{kindQueue, s.Queue})
 	p.checkReference(f, s.Queue+".deadLetterQueue", Object{kindQueue, s.DeadLetterQueue})
+	p.checkDeadLetterQueue(f, s.Queue+".deadLetterQueue", have.DeadLetterQueue, s.DeadLetterQueue)
+	stored := fsm.Subscription{Filter: string(have.Filter), FilterOnPayload: have.FilterOn == filterOnPayload}
+	for _, mistake := range httpapi.NewMistakes(stored, s.Subscription) {
+		p.reject(f, s.Queue+".filter", "%s", mistake)
+	}
 	if parsed, err := filter.Parse(s.Filter, filter.ScopeOf(s.FilterOnPayload)); err == nil {
 		for _, warning := range parsed.Warnings() {
 			p.warn("%v", f.ErrorAt(s.Queue+".filter", "%s", strings.TrimSuffix(warning, ".")))

@@ -18,6 +18,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/textfile"
+
 	"github.com/spoolraft/spoolraft/internal/disk/durable"
 )
 
@@ -64,15 +66,20 @@ func OpenAuthority(dir string) (*Authority, error) {
 // ReadTrusted returns the certificates in a file as PEM. It leaves out everything else, such as
 // a private key.
 func ReadTrusted(path string) (certificates []byte, err error) {
-	data, err := readPEM(path)
+	data, err := textfile.ReadASCII(path)
 	if err != nil {
 		return nil, err
 	}
-	for _, c := range ParseBundle(data) {
+	return TrustedIn(path, data)
+}
+
+// TrustedIn is like [ReadTrusted] for the text of the named input.
+func TrustedIn(name string, text []byte) (certificates []byte, err error) {
+	for _, c := range ParseBundle(separated(text)) {
 		certificates = append(certificates, encodeCertificate(c.Raw)...)
 	}
 	if certificates == nil {
-		return nil, fmt.Errorf("there is no CA certificate in %s", path)
+		return nil, fmt.Errorf("there is no CA certificate in %s", name)
 	}
 	return certificates, nil
 }

@@ -16,8 +16,10 @@ var joined = regexp.MustCompile(`(-----END [A-Z0-9 ]+-----)\x{feff}?(-----BEGIN 
 
 func readPEM(path string) ([]byte, error) {
 	data, err := textfile.ReadASCII(path)
-	return joined.ReplaceAll(data, []byte("$1\n$2")), err
+	return separated(data), err
 }
+
+func separated(text []byte) []byte { return joined.ReplaceAll(text, []byte("$1\n$2")) }
 
 // readPair reads a certificate chain and its private key.
 func readPair(certificate, key string) (*tls.Certificate, error) {

@@ -21,7 +21,8 @@ import (
 // applier holds the flags of apply.
 type applier struct {
 	remote
-	dryRun, check, prune, force, shared, write bool
+	question                            confirmation
+	dryRun, check, prune, shared, write bool
 }
 
 func applyCommand() *cobra.Command {
@@ -47,7 +48,7 @@ See docs/guides/apply.md.`,
 	c.Flags().BoolVar(&a.dryRun, "dry-run", false, "print the plan and change nothing")
 	c.Flags().BoolVar(&a.check, "check", false, "like --dry-run, but exit with 1 if anything differs or has no file")
 	c.Flags().BoolVar(&a.prune, "prune", false, "delete the queues, topics, subscriptions and schedules that are in no file")
-	c.Flags().BoolVar(&a.force, "force", false, "allow steps that can delete messages or schedules, or forget deduplication keys")
+	a.question.add(c, &a.remote, "allow steps that can delete messages or schedules, or forget deduplication keys")
 	c.Flags().BoolVar(&a.shared, "shared", false, "ignore what is in no file, so that --check can pass in a spool that others use too")
 	c.Flags().BoolVar(&a.write, "write-files", false, "write the spool's queues, topics and schedules into the directory instead; existing files are kept")
 	c.MarkFlagsMutuallyExclusive("shared", "prune")
@@ -196,8 +197,10 @@ func (a *applier) carryOut(ctx context.Context, api *client.Client, plan *apply.
 		return nil
 	case plan.NeedsPrune():
 		return exit.Usagef("nothing was changed: a schedule would run under two names; add --prune, or delete the old schedule")
-	case plan.NeedsForce() && !a.force:
-		return exit.Usagef("nothing was changed: the plan can delete messages or schedules, or forget deduplication keys; to accept that, add --force")
+	case plan.NeedsForce():
+		if err := a.question.accept("the plan can delete messages or schedules, or forget deduplication keys"); err != nil {
+			return err
+		}
 	}
 	err := plan.Run(ctx, api)
 	if plan.Applied == 0 {

@@ -204,7 +204,8 @@ func TestApplyWarnsOfWhatItCannotKnow(t *testing.T) {
 		return fmt.Sprintf("subscriptions: {jobs: {filter: {n: [%d]}}, other: {filter: {n: [%d]}}}", a, b)
 	}
 	s.applies(queueFiles{"jobs": "", "other": "", "a.schedule": yearly, "b.schedule": yearly, "t.topic": filters(1, 2)}, "", exit.Done)
-	s.applies(queueFiles{"a.schedule": yearly, "t.topic": filters(2, 1)}, "", exit.Done, "a also runs as b", "without a gap")
+	s.applies(queueFiles{"a.schedule": yearly, "t.topic": filters(2, 1)}, "", exit.Usage, "a also runs as b", "may reach neither")
+	s.applies(queueFiles{"a.schedule": yearly, "t.topic": filters(2, 1)}, "--force", exit.Done)
 	edited := queueFiles{"jobs": "", "c.schedule": yearly + "missed: skip", "t.topic": ""}
 	s.applies(edited, "--dry-run", exit.Done, "a keeps running beside the new c")
 	s.ok("schedule pause b")

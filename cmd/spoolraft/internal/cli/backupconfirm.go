@@ -33,7 +33,12 @@ Given a directory, the command fails instead if the newest backup there is damag
 	}
 	c.Flags().Var(&every, "every", "interval at which the job runs (env SPOOLER_BACKUP_EVERY; 0: unknown)")
 	return r.spoolless(c, func(c *cobra.Command, api *client.Client, args []string) error {
-		if text := os.Getenv("SPOOLER_BACKUP_EVERY"); text != "" && !c.Flags().Changed("every") {
+		var env environment
+		text := env.get("SPOOLER_BACKUP_EVERY", !c.Flags().Changed("every"))
+		if env.mistake != nil {
+			return exit.Usagef("no backup was confirmed: %v", env.mistake)
+		}
+		if text != "" {
 			if err := every.Set(text); err != nil {
 				return exit.Usagef("invalid value %q for SPOOLER_BACKUP_EVERY: %v", text, err)
 			}

@@ -53,8 +53,7 @@ loop), which measures maximum throughput. With --rate, operations are scheduled 
 rate (an open loop), which measures the latency that users see. Latency then counts from
 the scheduled time, so a stall counts against every operation that it delayed.
 
-The command creates its own queues and deletes them afterwards. With --queues it uses
-existing ones, and cycle and wait acknowledge every message that they receive from them.
+The command creates its own queues and deletes them afterwards. It touches no others.
 
 ` + exitCodesHelp,
 		Example: `  spoolraft dev --nodes 3 &
@@ -62,6 +61,7 @@ existing ones, and cycle and wait acknowledge every message that they receive fr
   spoolraft bench cycle --nodes http://127.0.0.1:8080 --groups 1000
   spoolraft bench send --nodes http://127.0.0.1:8080 --publish --new-queues 10
   spoolraft bench cycle --nodes http://127.0.0.1:8080 --clients 16 --rate 500 --report cycle.html`,
+		ValidArgs: []string{"send", "send-batch", "cycle", "wait"},
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
 				return exit.Usagef("give one mode: send, send-batch, cycle or wait")
@@ -78,7 +78,6 @@ existing ones, and cycle and wait acknowledge every message that they receive fr
 	flags.StringVar(&f.remote.key, "key", "", "API key; prefer SPOOLER_KEY, which does not show in the process list")
 	flags.StringVar(&f.remote.context, "context", "", "saved context to measure instead of --nodes")
 	flags.StringVar(&f.remote.spool, "spool", "default", spoolUsage)
-	flags.StringSliceVar(&f.config.Queues, "queues", nil, "existing queues to use instead of new ones, separated by commas")
 	flags.IntVar(&f.fresh, "new-queues", 1, "number of queues to create; clients are spread over them")
 	flags.IntVar(&f.config.Clients, "clients", 64, "number of concurrent connections")
 	flags.Float64Var(&f.config.RatePerSecond, "rate", 0, "operations per second (default: a closed loop, or 100 for wait)")
@@ -120,14 +119,14 @@ func (f *benchFlags) complete(c *cobra.Command) error {
 	if f.config.Mode == bench.ModeWait && !c.Flags().Changed("rate") {
 		f.config.RatePerSecond = defaultWaitRate
 	}
-	if len(f.config.Queues) == 0 && (f.fresh < 1 || f.fresh > maxNewQueues) {
+	if f.fresh < 1 || f.fresh > maxNewQueues {
 		return exit.Usagef("--new-queues must be 1 to %d", maxNewQueues)
 	}
 	if f.jsonBatch && f.config.Mode != bench.ModeSendBatch {
 		return exit.Usagef("--json-batch is for send-batch")
 	}
 	f.config.JSON, f.config.Timeout = f.jsonBatch, time.Duration(f.timeout)
-	return nil
+	return checkOutputFile("report", f.report)
 }
 
 const maxNewQueues = 100
@@ -192,12 +191,8 @@ var (
 // The caller must call that function even if prepare returns an error.
 func (f *benchFlags) prepare(c *cobra.Command) (remove func(), err error) {
 	prefix := "bench-" + strconv.FormatUint(rand.Uint64(), 36)
-	var queues []string // the queues to create
-	if len(f.config.Queues) == 0 {
-		for i := range f.fresh {
-			queues = append(queues, prefix+"-"+strconv.Itoa(i+1))
-		}
-		f.config.Queues = queues
+	for i := range f.fresh {
+		f.config.Queues = append(f.config.Queues, prefix+"-"+strconv.Itoa(i+1))
 	}
 	if f.publish {
 		f.config.Topic = prefix
@@ -219,7 +214,7 @@ func (f *benchFlags) prepare(c *cobra.Command) (remove func(), err error) {
 			}
 		})
 	}
-	for _, name := range queues {
+	for _, name := range f.config.Queues {
 		settings := client.Settings{DedupWindowSeconds: &benchWindowSeconds, RetentionSeconds: &benchRetentionSeconds}
 		if _, err := api.CreateQueue(c.Context(), name, settings); err != nil {
 			return remove, err

@@ -16,6 +16,7 @@ import (
 func cancelCommand() *cobra.Command {
 	var (
 		r             remote
+		question      confirmation
 		tenant, group string
 	)
 	c := &cobra.Command{
@@ -36,15 +37,22 @@ meanwhile. Use "spoolraft find --trail" to learn what became of a changed one.`,
   spoolraft cancel invoices --group invoice-42 --tenant acme`,
 		Args: cobra.ExactArgs(1),
 	}
-	c.Flags().StringVar(&group, "group", "", "group whose messages are discarded")
-	c.Flags().StringVar(&tenant, "tenant", "", "tenant whose group it is (default: the messages without a tenant)")
+	c.Flags().StringVarP(&group, "group", "g", "", "group whose messages are discarded")
+	c.Flags().StringVarP(&tenant, "tenant", "t", "", "tenant whose group it is (default: the messages without a tenant)")
+	question.add(c, &r, usageOfQuestion)
 	c.PreRun = func(c *cobra.Command, _ []string) { r.retry(repeatFor, c.ErrOrStderr()) }
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		switch {
 		case group == "" && tenant != "":
 			return exit.Usagef("--tenant needs --group")
 		case group == "":
+			if err := question.confirm("this cancels the message " + args[0]); err != nil {
+				return err
+			}
 			return r.cancelMessage(c, api, args[0])
+		}
+		if err := question.confirm("this discards the messages of the group " + group + " in the queue " + args[0]); err != nil {
+			return err
 		}
 		result, err := api.CancelTenantGroup(c.Context(), args[0], tenant, group)
 		if err != nil {

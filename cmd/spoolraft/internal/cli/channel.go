@@ -75,15 +75,6 @@ type configuredKind struct {
 	removalLosses func(context.Context, *client.Client, string) (client.Losses, error)
 }
 
-// guardOf adds --force to a command if the kind has keys to lose.
-func (k configuredKind) guardOf(c *cobra.Command) *lossGuard {
-	guard := &lossGuard{force: true}
-	if k.losses != nil {
-		guard.add(c)
-	}
-	return guard
-}
-
 func configuredCommands(k configuredKind) []*cobra.Command {
 	return []*cobra.Command{k.putCommand(), k.getCommand(), k.deleteCommand(), k.listCommand()}
 }
@@ -99,13 +90,18 @@ standard input if FILE is omitted. The output of get --json is also accepted.`,
   spoolraft %[1]s put %[2]s < %[2]s.json`, k.word, k.example),
 		Args: cobra.RangeArgs(1, 2),
 	}
-	guard := k.guardOf(c)
+	var guard lossGuard
+	if k.losses != nil {
+		guard.add(c, &r)
+	}
 	return r.spoolless(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		config, err := readJSON(c.InOrStdin(), args[1:])
 		if err != nil {
 			return err
 		}
-		err = guard.checkUpdate(func() (client.Losses, error) { return k.losses(api, c.Context(), args[0], configIn(config)) })
+		if k.losses != nil {
+			err = guard.checkUpdate("the "+k.word+" "+args[0], func() (client.Losses, error) { return k.losses(api, c.Context(), args[0], configIn(config)) })
+		}
 		if err != nil && !errors.Is(err, client.ChannelNotFound) {
 			return err
 		}
@@ -150,9 +146,9 @@ func (k configuredKind) deleteCommand() *cobra.Command {
 		Args:    cobra.ExactArgs(1),
 	}
 	var guard lossGuard
-	guard.add(c)
+	guard.add(c, &r)
 	return r.spoolless(c, func(c *cobra.Command, api *client.Client, args []string) error {
-		if err := guard.checkDeletion(func() (client.Losses, error) { return k.removalLosses(c.Context(), api, args[0]) }); err != nil {
+		if err := guard.checkDeletion("the "+k.word+" "+args[0], func() (client.Losses, error) { return k.removalLosses(c.Context(), api, args[0]) }); err != nil {
 			return err
 		}
 		return k.remove(api, c.Context(), args[0])

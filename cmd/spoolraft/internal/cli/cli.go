@@ -40,7 +40,21 @@ func Tree(further ...*cobra.Command) *cobra.Command {
 	}
 	takeDecimals(root)
 	suggest(root)
+	addAliases(root)
+	completeValues(root)
 	return root
+}
+
+// aliases has the names that other tools use for the same commands.
+var aliases = map[string][]string{
+	"list": {"ls"}, "get": {"view"}, "create": {"new"}, "update": {"edit"}, "delete": {"rm"}, "remove": {"rm"}, "recv": {"receive"},
+}
+
+func addAliases(c *cobra.Command) {
+	c.Aliases = aliases[c.Name()]
+	for _, sub := range c.Commands() {
+		addAliases(sub)
+	}
 }
 
 // Run executes a command line, without the program's name, and returns its exit code.
@@ -81,7 +95,7 @@ with the same deduplication key, at any node, is stored once.
 		SilenceUsage:  true,
 		Args:          cobra.NoArgs,
 	}
-	version := root.Flags().Bool("version", false, "print the version of this binary")
+	version := root.Flags().BoolP("version", "v", false, "print the version of this binary")
 	root.RunE = func(c *cobra.Command, _ []string) error {
 		if *version {
 			return readBuildInfo().print(c.OutOrStdout())
@@ -151,4 +165,6 @@ func advise(err error, text string) error {
 }
 
 // noteWarning prints a warning from the server.
-func noteWarning(stderr io.Writer, warning string) { term.Notef(stderr, "warning: %s", cell(warning)) }
+func noteWarning(stderr io.Writer, warning string) {
+	term.Notef(stderr, "warning: %s", cell(term.InFlagWords(warning)))
+}

@@ -183,7 +183,6 @@ func TestOutput(t *testing.T) {
 		{"send", "send jobs hello", "", []reply{sentAs(201)}},
 		{"send-key-as-hash", "send jobs hello --dedup-key für-Müller", "", []reply{sentAs(201)}},
 		{"send-stdin", "send jobs --delay 1m30s --handle", "from a pipe\n", []reply{withHandle}},
-		{"send-empty", "send jobs --json", "", []reply{sentAs(201)}},
 		{"send-duplicate", "send jobs hello --dedup-key order-1", "", []reply{sentAs(200)}},
 		{"send-hash", "send jobs hello --dedup-hash 00112233445566778899aabbccddeeff --json", "", []reply{sentAs(201)}},
 		{"recv", "recv jobs", "", []reply{leased("hello")}},
@@ -239,7 +238,10 @@ func TestOutput(t *testing.T) {
 	}
 }
 
-var randomKey = regexp.MustCompile(`receiveKey=[A-Z2-7]{26}`)
+var (
+	randomKey  = regexp.MustCompile(`receiveKey=[A-Z2-7]{26}`)
+	randomPort = regexp.MustCompile(`127\.0\.0\.1:\d{5}`)
+)
 
 func transcript(args string, requests []request, got outcome) string {
 	var b strings.Builder
@@ -258,7 +260,7 @@ func transcript(args string, requests []request, got outcome) string {
 			b.WriteString("> " + strings.TrimSpace(r.body) + "\n")
 		}
 	}
-	b.WriteString("--- stdout\n" + got.stdout + "--- stderr\n" + got.stderr)
+	b.WriteString("--- stdout\n" + got.stdout + "--- stderr\n" + randomPort.ReplaceAllString(got.stderr, "127.0.0.1:PORT"))
 	return b.String()
 }
 

@@ -63,7 +63,7 @@ It is 4 if a request for the status is refused.`,
   spoolraft cluster status --json`,
 		Args: cobra.NoArgs,
 	}
-	c.Flags().Var(&wait, "wait", "wait up to this long for every node to be healthy")
+	c.Flags().VarP(&wait, "wait", "w", "wait up to this long for every node to be healthy")
 	return r.spoolless(c, func(c *cobra.Command, api *client.Client, _ []string) error {
 		w := watcher{c, &r, api, time.Duration(wait)}
 		o, err := w.until(func(o client.Cluster) (bool, string) { return wait == 0 || allHealthy(o), problems(o) })
@@ -243,6 +243,7 @@ func describe(o client.Cluster) string {
 func clusterRemoveCommand() *cobra.Command {
 	var (
 		r        remote
+		question confirmation
 		instance string
 	)
 	c := &cobra.Command{
@@ -253,12 +254,13 @@ transfers leadership first. A running node exits with code 6, and can join again
 new node on an empty directory. If a new node is replacing a dead one with the same
 name, the dead one is removed.
 
-Removal is rejected if the remaining healthy voters could not form a quorum. This
-cannot be forced.`,
+Removal is rejected if the remaining healthy voters could not form a quorum, even
+with --force.`,
 		Example: `  spoolraft cluster remove n2`,
 		Args:    cobra.ExactArgs(1),
 	}
 	c.Flags().StringVar(&instance, "instance", "", "remove only the node with this instance ID, as shown by cluster status")
+	question.add(c, &r, usageOfQuestion)
 	return r.spoolless(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		w := watcher{c, &r, api, time.Duration(r.timeout)}
 		name := args[0]
@@ -267,6 +269,9 @@ cannot be forced.`,
 			if instance, err = w.instanceOf(name); err != nil {
 				return err
 			}
+		}
+		if err := question.confirm("this removes the node " + name + " permanently"); err != nil {
+			return err
 		}
 		w.note("removing " + name)
 		err := api.RemoveNode(c.Context(), name, instance)

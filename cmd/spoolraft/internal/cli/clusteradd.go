@@ -33,7 +33,7 @@ there is a second cluster. It is 4 if a request for the status is refused.`,
 		Args: cobra.ExactArgs(1),
 	}
 	wait = term.Seconds(10 * time.Minute)
-	c.Flags().Var(&wait, "wait", "wait up to this long for the node to become a voter")
+	c.Flags().VarP(&wait, "wait", "w", "wait up to this long for the node to become a voter")
 	return r.spoolless(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		w := watcher{c, &r, api, time.Duration(wait)}
 		name := args[0]

@@ -105,7 +105,7 @@ func prepareCluster(c *cobra.Command, request prepare.Request, context string) e
 	// are still node addresses. The operator may have replaced them with the address of a load balancer or a
 	// forwarded port.
 	previous := savedContext{API: prepare.Layout{Nodes: result.Previous}.API()}
-	namesNodes := saved.API == "" || previous.lists(splitAddresses(saved.API))
+	namesNodes := saved.API == "" || previous.listsAll(splitAddresses(saved.API))
 	if namesNodes {
 		saved.API = result.API()
 	}

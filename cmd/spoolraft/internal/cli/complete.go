@@ -14,9 +14,16 @@ import (
 // completionTime bounds how long a shell waits for names.
 const completionTime = term.Seconds(2 * time.Second)
 
-// completes registers shell completion of queue, topic and spool names, for the arguments in the
-// command's usage line and for its flags.
+// completes registers shell completion of the cluster's names, for the arguments in the command's usage line and for its flags.
 func (r *remote) completes(c *cobra.Command) {
+	for flag, what := range map[string]string{"spool": "SPOOL", "to": "QUEUE", "queue": "QUEUE", flagDeadLetters: "QUEUE", "topic": "TOPIC"} {
+		_ = c.RegisterFlagCompletionFunc(flag, func(c *cobra.Command, _ []string, begun string) ([]string, cobra.ShellCompDirective) {
+			return r.names(c, what, begun)
+		}) // Registration fails if the command lacks the flag.
+	}
+	if c.ValidArgsFunction != nil {
+		return
+	}
 	use := strings.Fields(strings.NewReplacer("[", "", "]", "").Replace(c.Use))[1:]
 	c.ValidArgsFunction = func(c *cobra.Command, given []string, begun string) ([]string, cobra.ShellCompDirective) {
 		what := ""
@@ -27,16 +34,9 @@ func (r *remote) completes(c *cobra.Command) {
 		}
 		return r.names(c, strings.TrimSuffix(what, "..."), begun)
 	}
-	for flag, what := range map[string]string{"spool": "SPOOL", "to": "QUEUE"} {
-		if f := c.Flags().Lookup(flag); f != nil && f.Value.Type() == "string" {
-			_ = c.RegisterFlagCompletionFunc(flag, func(c *cobra.Command, _ []string, begun string) ([]string, cobra.ShellCompDirective) {
-				return r.names(c, what, begun)
-			}) // Registration fails only if the flag already has a completion function.
-		}
-	}
 }
 
-// names returns the queue, topic or spool names that start with the given prefix. It returns none if
+// names returns the queue, topic, schedule or spool names that start with the given prefix. It returns none if
 // the request fails.
 func (r *remote) names(c *cobra.Command, what, begun string) (names []string, _ cobra.ShellCompDirective) {
 	r.timeout = completionTime
@@ -53,6 +53,11 @@ func (r *remote) names(c *cobra.Command, what, begun string) (names []string, _ 
 		page, _ := api.Topics(c.Context(), list)
 		for _, t := range page.Items {
 			names = append(names, t.Name)
+		}
+	case what == "SCHEDULE":
+		page, _ := schedules(c.Context(), api, client.ScheduleFilter{Prefix: begun}, client.List{Limit: list.Limit})
+		for _, s := range page.Items {
+			names = append(names, s.Name)
 		}
 	case what == "SPOOL":
 		page, _ := api.Spools(c.Context(), list)

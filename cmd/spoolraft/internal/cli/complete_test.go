@@ -24,6 +24,13 @@ func TestCompletion(t *testing.T) {
 		{"spool get t", spools, "GET /v1/spools?limit=1000&match=%5Et", "team-a\n:4\n"},
 		{"recv j", refusal(503, ""), "GET /v1/spools/default/queues?limit=1000&match=%5Ej", ":4\n"},
 		{"send jobs x", queues, "", ":4\n"},
+		{"queue update jobs --dead-letter-queue j", queues, "GET /v1/spools/default/queues?limit=1000&match=%5Ej", "jobs\n:4\n"},
+		{"peek jobs --state p", queues, "", "pending\n:4\n"},
+		{"queue purge jobs -s p", queues, "", ":4\n"},
+		{"key create k --scopes send,re", queues, "", "send,receive\nsend,read\n:4\n"},
+		{"faults add d", queues, "", "delay\ndrop\n:4\n"},
+		{"faults test-consumer --case ki", queues, "", "kill\n:4\n"},
+		{"bench c", queues, "", "cycle\n:4\n"},
 	} {
 		got, requests := run(t, "", append([]string{"__complete"}, strings.Fields(tt.args)...), tt.answer)
 		asked := ""

@@ -5,18 +5,19 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
+	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/certs"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/textfile"
 )
 
@@ -91,68 +92,14 @@ func (all savedContexts) named(name string) (savedContext, error) {
 	return found, nil
 }
 
-// settle fills in the connection settings that were not given as flags. It takes them from the context
-// named by --context, or else from the environment, or else from the current context. It uses a context's
-// API key and CA only for that context's own addresses.
-func (r *remote) settle(f *pflag.FlagSet) error {
-	if r.context != "" && r.api != "" {
-		return exit.Usagef("use --context or --api, not both")
-	}
-	keySet, spoolSet := os.Getenv("SPOOLER_KEY"), os.Getenv("SPOOLER_SPOOL")
-	if r.context == "" {
-		r.api, r.key = cmp.Or(r.api, os.Getenv("SPOOLER_API")), cmp.Or(r.key, keySet)
-	} else {
-		spoolSet = ""
-	}
-	from, err := r.savedSettings()
-	if err != nil {
-		return err
-	}
-	if err := r.answer.trust(from.CA); err != nil {
-		return exit.Failure{Err: fmt.Errorf("the saved context cannot be used: %w", err)}
-	}
-	r.api, r.key = cmp.Or(r.api, from.API, defaultAPI), cmp.Or(r.key, from.Key, keySet)
-	if spool := f.Lookup("spool"); spool != nil && !spool.Changed {
-		r.spool = cmp.Or(spoolSet, from.Spool, r.spool)
-	}
-	return nil
-}
-
-// savedSettings returns those settings of the selected context that apply to this command.
-func (r *remote) savedSettings() (savedContext, error) {
-	all, err := readContexts()
-	if r.api != "" { // Ignore err, because a command with its own address needs no context.
-		current := all.Contexts[all.Current]
-		switch {
-		case !current.lists(r.addresses()):
-			return savedContext{}, nil
-		case r.key != "": // The command has its own API key, so use only the saved CA, not the saved key and spool.
-			return savedContext{CA: current.CA}, nil
-		}
-		return current, nil
-	}
-	if name := cmp.Or(r.context, all.Current); err == nil && name != "" {
-		return all.named(name)
-	}
-	return savedContext{}, err
-}
-
-// lists reports whether the context contains every one of the given addresses.
-func (s savedContext) lists(addresses []string) bool {
-	bare := func(address string) string { return strings.TrimSuffix(strings.TrimRight(address, "/"), "/v1") }
-	known := splitAddresses(s.API)
-	return !slices.ContainsFunc(addresses, func(address string) bool {
-		return !slices.ContainsFunc(known, func(k string) bool { return bare(k) == bare(address) })
-	})
-}
-
 func contextCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "context",
 		Short: "Save the addresses and API keys of clusters and switch between them",
 		Long: `Save the addresses and API keys of clusters and switch between them. Commands use the
 current context unless --context names another, or --api or SPOOLER_API names an address
-that it does not list. Contexts are stored in a file that only you can read.`,
+that it does not list. Its spool applies if it lists any of those addresses, and its API key
+only if it lists all. Contexts are stored in a file that only you can read.`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 		Example: `  spoolraft context set test --api http://test.internal:8080 --key-file test.key
@@ -168,40 +115,28 @@ func contextSetCommand() *cobra.Command {
 		given   savedContext
 		caFile  string
 		keyFile string
+		replace bool
 	)
 	c := &cobra.Command{
-		Use:     "set NAME --api ADDRESS",
-		Short:   "Create or replace a context",
-		Example: `  spoolraft context set test --api http://n1.test:8080,http://n2.test:8080 --key-file test.key`,
-		Args:    cobra.ExactArgs(1),
-		RunE: func(c *cobra.Command, args []string) error {
-			if given.API == "" {
-				return exit.Usagef("a context needs a name and an address: context set NAME --api ADDRESS")
-			}
+		Use:   "set NAME",
+		Short: "Create or change a context",
+		Long:  `Create a context, which needs --api, or change one. Omitted options keep their values, unless you add --replace.`,
+		Example: `  spoolraft context set test --api http://n1.test:8080,http://n2.test:8080 --key-file test.key
+  spoolraft context set test --spool staging`,
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: contextNames,
+		RunE: func(c *cobra.Command, args []string) (err error) {
 			if c.Flags().Changed("key-file") {
-				key, err := readSecret(c.InOrStdin(), "key-file", keyFile)
-				if err != nil {
+				if given.Key, err = readSecret(c.InOrStdin(), "key-file", keyFile); err != nil {
 					return err
 				}
-				given.Key = key
-			}
-			r := remote{api: given.API, key: cmp.Or(given.Key, "none"), timeout: completionTime}
-			if _, err := r.clientOf(r.addresses()); err != nil {
-				return err
 			}
 			if caFile != "" {
-				ca, err := certs.ReadTrusted(caFile)
-				if err != nil {
+				if given.CA, err = readCA(c.InOrStdin(), caFile); err != nil {
 					return exit.Usagef("--ca: %v", err)
 				}
-				given.CA = string(ca)
 			}
-			all, err := readContexts()
-			if err != nil {
-				return err
-			}
-			all.Contexts[args[0]] = given
-			return all.write()
+			return saveContext(args[0], given, replace)
 		},
 	}
 	f := c.Flags()
@@ -209,9 +144,42 @@ func contextSetCommand() *cobra.Command {
 	f.StringVar(&given.Key, "key", "", "API key to save; prefer --key-file, which keeps it out of the process list (default: each command reads SPOOLER_KEY)")
 	f.StringVar(&keyFile, "key-file", "", "`file` with the API key to save, or - for standard input")
 	c.MarkFlagsMutuallyExclusive("key", "key-file")
-	f.StringVar(&caFile, "ca", "", "`file` with the CA certificates to trust; the context keeps a copy (default: the system's CAs)")
+	f.StringVar(&caFile, "ca", "", "`file` with the CA certificates to trust, or - for standard input; the context keeps a copy (default: the system's CAs)")
 	f.StringVar(&given.Spool, "spool", "", "spool (namespace) to use (default: default)")
+	f.BoolVar(&replace, "replace", false, "remove the omitted options of an existing context, such as its API key")
 	return c
+}
+
+func readCA(stdin io.Reader, path string) (string, error) {
+	if path != term.StandardStream {
+		ca, err := certs.ReadTrusted(path)
+		return string(ca), err
+	}
+	text, err := textfile.ReadInput(stdin, path, textfile.MaxSettingsBytes)
+	if err != nil {
+		return "", err
+	}
+	ca, err := certs.TrustedIn(text.File, text.Data)
+	return string(ca), err
+}
+
+func saveContext(name string, given savedContext, replace bool) error {
+	all, err := readContexts()
+	if err != nil {
+		return err
+	}
+	if was := all.Contexts[name]; !replace {
+		given = savedContext{API: cmp.Or(given.API, was.API), Key: cmp.Or(given.Key, was.Key), Spool: cmp.Or(given.Spool, was.Spool), CA: cmp.Or(given.CA, was.CA)}
+	}
+	if given.API == "" {
+		return exit.Usagef("a context needs a name and an address: context set NAME --api ADDRESS")
+	}
+	r := remote{api: given.API, key: cmp.Or(given.Key, "none"), timeout: completionTime}
+	if _, err := r.clientOf(r.addresses()); err != nil {
+		return err
+	}
+	all.Contexts[name] = given
+	return all.write()
 }
 
 // withContext returns a cobra RunE function for a command whose argument names an existing context. That
@@ -232,18 +200,21 @@ func withContext(change func(all *savedContexts, name string)) func(*cobra.Comma
 
 func contextUseCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:     "use NAME",
-		Short:   "Set the current context",
-		Example: `  spoolraft context use test`,
-		Args:    cobra.ExactArgs(1),
-		RunE:    withContext(func(all *savedContexts, name string) { all.Current = name }),
+		Use:               "use NAME",
+		Short:             "Set the current context",
+		Example:           `  spoolraft context use test`,
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: contextNames,
+		RunE:              withContext(func(all *savedContexts, name string) { all.Current = name }),
 	}
 }
 
 func contextListCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:     "list",
-		Short:   "List the contexts, without their keys",
+		Use:   "list",
+		Short: "List the contexts, without their keys",
+		Long: `List the contexts, without their keys. The star marks the spool and the address that commands
+use. That row has no name if the environment overrides the current context, or there is none.`,
 		Example: `  spoolraft context list`,
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -251,13 +222,25 @@ func contextListCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			used := remote{spool: client.DefaultSpool}
+			if err := used.resolve(true); err != nil {
+				return err
+			}
 			rows := [][]string{{"CURRENT", "NAME", "SPOOL", "API"}}
+			isMarked := false
 			for _, name := range slices.Sorted(maps.Keys(all.Contexts)) {
-				mark := ""
-				if name == all.Current {
-					mark = "*"
+				row := []string{"", name, cmp.Or(all.Contexts[name].Spool, client.DefaultSpool), all.Contexts[name].API}
+				if name == used.contextInUse && row[2] == used.spool && all.Contexts[name].listsAll(used.addresses()) {
+					row[0] = "*"
+					isMarked = true
 				}
-				rows = append(rows, []string{mark, name, cmp.Or(all.Contexts[name].Spool, "default"), all.Contexts[name].API})
+				rows = append(rows, row)
+			}
+			if !isMarked {
+				rows = append(rows, []string{"*", "-", used.spool, used.api})
+			}
+			if saved := all.Contexts[used.contextInUse].Key; saved != "" && used.key != "" && used.key != saved {
+				term.Notef(c.ErrOrStderr(), "commands use SPOOLER_KEY instead of the API key of the context %s", used.contextInUse)
 			}
 			return table(c.OutOrStdout(), rows)
 		},
@@ -266,10 +249,11 @@ func contextListCommand() *cobra.Command {
 
 func contextDeleteCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:     "delete NAME",
-		Short:   "Delete a context",
-		Example: `  spoolraft context delete test`,
-		Args:    cobra.ExactArgs(1),
+		Use:               "delete NAME",
+		Short:             "Delete a context",
+		Example:           `  spoolraft context delete test`,
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: contextNames,
 		RunE: withContext(func(all *savedContexts, name string) {
 			delete(all.Contexts, name)
 			if all.Current == name {

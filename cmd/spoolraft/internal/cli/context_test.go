@@ -14,6 +14,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/test/support/await"
+	"github.com/spoolraft/spoolraft/test/support/typos"
 )
 
 // TestContexts checks which cluster and API key a command uses.
@@ -70,9 +71,31 @@ func TestContexts(t *testing.T) {
 	if got := runAlone("", []string{"ack", "l", "--api", productionAPI}); got.code != exit.Usage || !strings.Contains(got.stderr, "no API key") {
 		t.Errorf("a context's key for another address: %+v", got)
 	}
-	t.Setenv("SPOOLER_API", "")
-	if got := must("context list"); !strings.Contains(got.stdout, "*        test ") || strings.Contains(got.stdout, "-key") {
-		t.Errorf("the list is %s", got.stdout)
+	for _, tt := range []struct{ api, spool, marked string }{
+		{"", "", "test team-a " + testAPI},
+		{testAPI, "", "test team-a " + testAPI},
+		{"", "inherited", "- inherited " + testAPI},
+		{productionAPI, "", "- default " + productionAPI},
+	} {
+		t.Setenv("SPOOLER_API", tt.api)
+		t.Setenv("SPOOLER_SPOOL", tt.spool)
+		list := strings.Join(strings.Fields(must("context list").stdout), " ")
+		if strings.Count(list, "*") != 1 || !strings.Contains(list, "* "+tt.marked) || strings.Contains(list, "-key") {
+			t.Errorf("%+v: the list is %s", tt, list)
+		}
+	}
+	for _, tt := range []struct {
+		flags string
+		want  savedContext
+	}{
+		{"--key rotated", savedContext{API: testAPI, Key: "rotated", Spool: "team-a"}},
+		{"--spool b --api " + productionAPI, savedContext{API: productionAPI, Key: "rotated", Spool: "b"}},
+		{"--replace --api " + testAPI, savedContext{API: testAPI}},
+	} {
+		must("context set test " + tt.flags)
+		if all, err := readContexts(); err != nil || all.Contexts["test"] != tt.want {
+			t.Errorf("after %s: %+v, %v", tt.flags, all, err)
+		}
 	}
 	path, err := contextsPath()
 	if err != nil {
@@ -101,6 +124,11 @@ func TestAContextAppliesToItsOwnAddresses(t *testing.T) {
 			if r.Method == http.MethodPost {
 				last.Store(strings.Split(r.URL.Path, "/")[3] + " " + r.Header.Get("Authorization"))
 			}
+			if r.Method == http.MethodPut { // bench creates its queue.
+				w.WriteHeader(http.StatusCreated)
+				_, _ = io.WriteString(w, queueJSON)
+				return
+			}
 			w.WriteHeader(http.StatusNoContent)
 		}))
 		server.Config.ErrorLog = log.New(io.Discard, "", 0)
@@ -114,10 +142,10 @@ func TestAContextAppliesToItsOwnAddresses(t *testing.T) {
 	if err := all.write(); err != nil {
 		t.Fatal(err)
 	}
-	const bench = "send --queues q --clients 1 --warmup 0s --duration 1h "
+	const bench = "send --clients 1 --warmup 0s --duration 1h "
 	for line, want := range map[string]string{
 		"ack l --api " + second.URL + "/v1":             "team Bearer saved",
-		"ack l --key own --api " + second.URL:           "default Bearer own",
+		"ack l --key own --api " + second.URL:           "team Bearer own",
 		"ack l --key own --api " + foreign.URL:          "",
 		"ack l --api " + second.URL + "," + foreign.URL: "",
 	} {
@@ -139,5 +167,35 @@ func TestAContextAppliesToItsOwnAddresses(t *testing.T) {
 		if err := <-ended; last.Load() != "team Bearer saved" {
 			t.Errorf("bench %s: the server saw %q: %v", target, last.Load(), err)
 		}
+	}
+}
+
+func TestEveryNearMissOfAVariableStopsACommand(t *testing.T) {
+	f := &fake{t: t, replies: []reply{{status: 204}}}
+	right := map[string]string{"SPOOLER_API": newServer(t, f), "SPOOLER_KEY": "k", "SPOOLER_SPOOL": "s", "SPOOLER_BACKUP_EVERY": "1h"}
+	for name := range right {
+		for _, typed := range typos.Of(name) {
+			t.Run(typed, func(t *testing.T) {
+				for other, value := range right {
+					t.Setenv(other, value)
+				}
+				t.Setenv(name, "")
+				t.Setenv(typed, right[name])
+				line := []string{"ack", "l"}
+				if name == "SPOOLER_BACKUP_EVERY" {
+					line = []string{"backup", "confirm"}
+				}
+				if got := runAlone("", line); got.code != exit.Usage || !strings.Contains(got.stderr, typed+" would be ignored: rename it to "+name) {
+					t.Errorf("%+v", got)
+				}
+			})
+		}
+	}
+	if seen := f.requests(); len(seen) > 0 {
+		t.Errorf("the server got %+v", seen)
+	}
+	t.Setenv("SPOOLRAFT_KEY", "the program's own variable")
+	if got := runAlone("", []string{"ack", "l", "--key", "k", "--api", right["SPOOLER_API"]}); got.code != exit.Done {
+		t.Errorf("%+v", got)
 	}
 }

@@ -53,7 +53,7 @@ lacks the queue; 3 if there is no such message; 5 if the export may be incomplet
 	}
 	f := c.Flags()
 	f.StringVar(&e.from, "from", "", "a backup, the data directory of a stopped node, or - for a backup on standard input")
-	f.StringSliceVar(&e.states, "state", nil, "only messages in these states: delayed, visible, pending (leased) or failed")
+	f.StringSliceVarP(&e.states, "state", "s", nil, "only messages in these states: delayed, visible, pending (leased) or failed")
 	f.StringSliceVar(&e.exceptLive, "except-live", nil, "leave out the messages that these queues of the running cluster still hold")
 	e.command(c, func(c *cobra.Command, api *client.Client, args []string) (err error) {
 		if e.selection.Live, err = liveMessages(c.Context(), api, e.exceptLive); err != nil {

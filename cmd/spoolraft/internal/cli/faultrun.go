@@ -58,7 +58,7 @@ func (t *faultTestFlags) complete(c *cobra.Command, argv []string) error {
 	case o.Outage < time.Second || o.Outage > 30*time.Minute:
 		return exit.Usagef("--outage must be from 1s to 30m")
 	}
-	if err := t.selectCases(); err != nil {
+	if err := cmp.Or(t.selectCases(), checkOutputFile("junit", t.junit)); err != nil {
 		return err
 	}
 	if _, err := exec.LookPath(argv[0]); err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
+	"github.com/spoolraft/spoolraft/httpapi/faults"
 )
 
 func faultsCommand() *cobra.Command {
@@ -94,10 +95,11 @@ single and batch requests.`,
 	f.DurationVar(&delay, flagDelay, 0, "length of a delay fault, such as 250ms or 3s")
 	f.DurationVar(&shut, flagFor, 0, "how long a refuse fault closes the node's port, up to 1m")
 	f.Float64Var(&rule.Probability, flagProbability, 1, "fraction of the matching requests that fail")
-	f.Uint64Var(&rule.Count, flagCount, 0, "maximum number of faults that each node injects (default: unlimited, or 1 for refuse)")
+	f.Uint64VarP(&rule.Count, flagCount, "n", 0, "maximum number of faults that each node injects (default: unlimited, or 1 for refuse)")
 	f.Uint64Var(&rule.FirstOfKey, "first-of-key", 0, "only the first N attempts with each deduplication key, call, receive key or lease")
 	f.BoolVar(&rule.PerItem, "per-item", false, "make a 500 or 503 fail the items of a batch, as a real cluster does")
 	f.Uint32Var(&seed, flagSeed, 0, "random seed; the same seed selects the same requests (default: random)")
+	c.ValidArgsFunction = oneOf(faults.Names())
 	return r.command(c, func(c *cobra.Command, _ *client.Client, args []string) error {
 		switch {
 		case !(rule.Probability > 0 && rule.Probability <= 1):

@@ -46,7 +46,7 @@ the counts differ, if no fault was injected, or if the producer waited longer th
 		Args: cobra.ExactArgs(1),
 	}
 	c.Flags().StringVar(&sent, "sent", "", "file that lists the sent payloads, one per line; - is standard input")
-	c.Flags().Var(&wait, "wait", "how long to wait for sends that are still in flight")
+	c.Flags().VarP(&wait, "wait", "w", "how long to wait for sends that are still in flight")
 	c.Flags().DurationVar(&limit, flagLimit, time.Minute, "longest time that the producer may wait for one response; only a longer delay fault tests it")
 	c.PreRun = func(c *cobra.Command, _ []string) {
 		var reported sync.Once
@@ -116,7 +116,7 @@ func (r *remote) endFaults(ctx context.Context, stderr io.Writer, wait time.Dura
 }
 
 func readLines(stdin io.Reader, name string) (lines []string, err error) {
-	text, err := textfile.ReadInput(stdin, name)
+	text, err := textfile.ReadInput(stdin, name, textfile.MaxDataBytes())
 	if err != nil {
 		return nil, exit.Failure{Err: err}
 	}

@@ -175,7 +175,7 @@ func TestExportCanBeImported(t *testing.T) {
 	s.ok("queue create to --dedup-window 1h")
 	want := []string{"two\nlines", "\x00\xff", "", "same", "same"}
 	for _, payload := range want {
-		s.exits(exit.Done, "", payload, "send from --group g --attribute a=b")
+		s.ok("send from --group g --attribute a=b", payload)
 	}
 	s.ok("nack --reason once", s.lease("from"))
 	for _, export := range []string{"peek from --json --count 5", "recv from --json --count 5 --ack"} {

@@ -80,9 +80,10 @@ no origin, if that queue is missing or draining, or if a consumer has leased it.
 // given. A job is a bulk operation that the server runs on a queue's messages.
 func jobCommand(j client.Job, c *cobra.Command) *cobra.Command {
 	var (
-		r       remote
-		reasons reasonFlags
-		detach  bool
+		r        remote
+		reasons  reasonFlags
+		question confirmation
+		detach   bool
 	)
 	c.Args = cobra.ExactArgs(1)
 	f := c.Flags()
@@ -94,15 +95,19 @@ func jobCommand(j client.Job, c *cobra.Command) *cobra.Command {
 	case recoversFailed:
 		j.RestartRetention = true // A repeat with the same --job must equal the first request, which may have had this field.
 	default:
-		f.StringVar(&j.State, "state", "", "only messages in this state: failed, visible or delayed (default: all)")
+		f.StringVarP(&j.State, "state", "s", "", "only messages in this state: failed, visible or delayed (default: all)")
 	}
 	if needsTarget {
 		f.StringVar(&j.To, "to", "", "destination queue")
 	}
 	if j.Action == client.MoveAll {
 		f.IntVar(&j.PerSecond, "per-second", 0, "maximum number of messages to move per second (default: unlimited)")
+		question.add(c, &r, "go ahead even if a queue that coalesces would keep only one message of each group")
 	}
-	f.StringVar(&j.Tenant, "tenant", "", tenantFilterUsage)
+	if j.Action == client.DiscardAll {
+		question.add(c, &r, usageOfQuestion)
+	}
+	f.StringVarP(&j.Tenant, "tenant", "t", "", tenantFilterUsage)
 	reasons.add(c)
 	f.StringVar(&j.ID, "job", "", "job ID; repeating the command with the same ID does not start a second job (default: random)")
 	f.BoolVar(&detach, "detach", false, "exit once the job has started")
@@ -119,12 +124,12 @@ func jobCommand(j client.Job, c *cobra.Command) *cobra.Command {
 		}
 		j.ReasonFilter = reasons.given(c)
 		j.AllTenants = !f.Changed("tenant")
-		now, err := api.OpenJob(c.Context(), args[0], j)
+		now, err := openJob(c.Context(), api, &question, args[0], j)
 		if err != nil {
 			return advise(err, fmt.Sprintf("The job may have started. Repeat the command with --job %s, which starts it at most once.", j.ID))
 		}
 		if !detach {
-			if now, err = awaitJob(c.Context(), api, args[0], now); err != nil {
+			if now, err = awaitJob(c.Context(), c.ErrOrStderr(), api, args[0], now); err != nil {
 				return err
 			}
 		}
@@ -146,6 +151,33 @@ func jobCommand(j client.Job, c *cobra.Command) *cobra.Command {
 	})
 }
 
+// openJob starts a job once the user has accepted what it deletes.
+func openJob(ctx context.Context, api *client.Client, question *confirmation, queue string, j client.Job) (client.Job, error) {
+	if j.Action == client.DiscardAll {
+		if err := question.confirm("this discards " + selectionOf(j) + " of the queue " + queue); err != nil {
+			return j, err
+		}
+	}
+	j.RefuseLosses = j.Action == client.MoveAll
+	opened, err := api.OpenJob(ctx, queue, j)
+	refusal, failed := errors.AsType[*client.Error](err)
+	if !failed || refusal.Kind != client.WouldLose {
+		return opened, err
+	}
+	if err := question.accept("the move " + refusal.Details.Loss); err != nil {
+		return j, err
+	}
+	j.RefuseLosses = false
+	return api.OpenJob(ctx, queue, j)
+}
+
+func selectionOf(j client.Job) string {
+	if j.State == "" && j.Tenant == "" && !hasReason(j) {
+		return "all messages"
+	}
+	return "the selected messages"
+}
+
 // noteResults says what a purge's counts leave out. It is silent if the API key may not read the queue.
 func noteResults(c *cobra.Command, api *client.Client, queue, tenant string) {
 	switch q, err := api.Queue(c.Context(), queue); {
@@ -159,10 +191,16 @@ func noteResults(c *cobra.Command, api *client.Client, queue, tenant string) {
 
 // awaitJob polls a job until it ends. If polling fails or is interrupted, the error says that the job has
 // started, so that the user does not assume that nothing changed.
-func awaitJob(ctx context.Context, api *client.Client, queue string, j client.Job) (client.Job, error) {
+func awaitJob(ctx context.Context, stderr io.Writer, api *client.Client, queue string, j client.Job) (client.Job, error) {
 	ctx, stop := exit.UntilSignal(ctx)
 	defer stop()
+	progress := io.Discard
+	if term.IsTerminal(stderr) {
+		progress = stderr
+	}
+	defer fmt.Fprint(progress, term.EraseLine)
 	for j.Running() {
+		fmt.Fprintf(progress, "%s%d of about %d messages", term.EraseLine, j.Done+j.Skipped, j.Expected)
 		sleep.For(ctx, jobPoll)
 		next, err := api.Job(ctx, queue, j.ID)
 		switch {

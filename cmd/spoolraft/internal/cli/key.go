@@ -58,7 +58,7 @@ their --keys file when it changes.`,
 	f := c.Flags()
 	f.StringSliceVar(&scopes, "scopes", nil, "permissions of the key, separated by commas: any of send, receive, read, peek, schedule and admin, and with --file also backup")
 	f.StringSliceVar(&spools, "spools", nil, "spools that the key may access, separated by commas (default: all)")
-	f.StringVar(&file, "file", "", "add the key to this key file instead of the cluster")
+	f.StringVarP(&file, "file", "f", "", "add the key to this key file instead of the cluster")
 	create := r.spoolless(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		key := client.NewKey()
 		made, err := api.PutKey(c.Context(), client.Key{ID: client.KeyID(key), Name: args[0], Scopes: scopes, Spools: spools})
@@ -79,6 +79,9 @@ their --keys file when it changes.`,
 	create.RunE = func(c *cobra.Command, args []string) error {
 		if len(scopes) == 0 {
 			return exit.Usagef("--scopes is required: use any of send, receive, read, peek, schedule and admin")
+		}
+		if err := checkOutputFile("file", file); err != nil {
+			return err
 		}
 		if file == "" {
 			return remotely(c, args)
@@ -107,6 +110,8 @@ func (r *remote) printKey(c *cobra.Command, key string, made client.Key) error {
 	return exit.OutputError(err)
 }
 
+var scopeNames = []string{"send", "receive", "read", "peek", "schedule", "admin", "backup"}
+
 // addToFile appends an API key to a key file. It rejects a key that would make the file invalid, because
 // the nodes would then refuse to load the file.
 func addToFile(path string, k client.Key) error {
@@ -116,7 +121,7 @@ func addToFile(path string, k client.Key) error {
 		}
 	}
 	for _, s := range k.Scopes {
-		if !slices.Contains([]string{"send", "receive", "read", "peek", "schedule", "admin", "backup"}, s) {
+		if !slices.Contains(scopeNames, s) {
 			return exit.Usagef("there is no scope %q: --scopes accepts send, receive, read, peek, schedule, admin and backup", s)
 		}
 	}

@@ -21,6 +21,7 @@ const flagSecretFile = "secret-file"
 func keyRevokeCommand() *cobra.Command {
 	var (
 		r          remote
+		question   confirmation
 		secretFile string
 	)
 	c := &cobra.Command{
@@ -43,20 +44,21 @@ still accepts the key for stale reads.`,
 		},
 	}
 	c.Flags().StringVar(&secretFile, flagSecretFile, "", "read the key to revoke from this `file`, or from standard input with -, instead of an argument")
+	question.add(c, &r, usageOfQuestion)
 	return r.spoolless(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		if len(args) == 1 {
-			return revokeKey(c, api, args[0])
+			return revokeKey(c, api, &question, args[0])
 		}
 		secret, err := readSecret(c.InOrStdin(), flagSecretFile, secretFile)
 		if err != nil {
 			return err
 		}
-		return revokeKey(c, api, secret)
+		return revokeKey(c, api, &question, secret)
 	})
 }
 
 // revokeKey repeats what it was given only if that is a name or an ID in the cluster, because any other text can be a key.
-func revokeKey(c *cobra.Command, api *client.Client, given string) error {
+func revokeKey(c *cobra.Command, api *client.Client, question *confirmation, given string) error {
 	keys, err := api.Keys(c.Context())
 	if err != nil {
 		return err
@@ -74,6 +76,9 @@ func revokeKey(c *cobra.Command, api *client.Client, given string) error {
 	case 1:
 	default:
 		return exit.Failure{Err: fmt.Errorf("%d keys match %s, so nothing was changed: use an ID from spoolraft key list", len(found), given)}
+	}
+	if err := question.confirm("this revokes the API key " + found[0].Name); err != nil {
+		return err
 	}
 	if err := api.DeleteKey(c.Context(), found[0].ID); err != nil {
 		return err

@@ -14,41 +14,45 @@ import (
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 )
 
-// lossGuard stops a command that would delete messages or forget deduplication keys, unless it has --force.
+// lossGuard stops a command that would delete messages or forget deduplication keys, until the user accepts that.
 // It also stops one whose losses it cannot learn.
-type lossGuard struct {
-	force bool
-}
+type lossGuard struct{ confirmation }
 
 // lossPreview asks the server what a command would lose.
 type lossPreview func() (client.Losses, error)
 
-func (g *lossGuard) add(c *cobra.Command) {
-	c.Flags().BoolVar(&g.force, "force", false, "go ahead even if this deletes messages or forgets deduplication keys")
-}
+func (g *lossGuard) add(c *cobra.Command, r *remote) { g.confirmation.add(c, r, usageOfLosses) }
 
-func (g *lossGuard) checkUpdate(preview lossPreview) error {
-	return g.check(preview, "the change", func(l client.Losses) []string { return l.Update })
-}
-
-func (g *lossGuard) checkDeletion(preview lossPreview) error {
-	return g.check(preview, "the deletion", func(l client.Losses) []string { return l.Delete })
-}
-
-func (g *lossGuard) check(preview lossPreview, subject string, relevant func(client.Losses) []string) error {
-	if g.force {
-		return nil
-	}
-	all, err := preview()
-	switch {
-	case rejectsTheCommand(err):
+// checkUpdate checks the change of an object, such as "the queue orders".
+func (g *lossGuard) checkUpdate(object string, preview lossPreview) error {
+	losses, err := g.learn(preview)
+	if err != nil || len(losses.Update) == 0 && !g.force {
 		return err
-	case err != nil:
-		return fmt.Errorf("nothing was changed: cannot tell whether this command would delete messages or forget deduplication keys; to skip this check, add --force: %w", err)
-	case len(relevant(all)) > 0:
-		return exit.Usagef("nothing was changed: %s %s; to accept that, add --force", subject, strings.Join(relevant(all), ", and "))
 	}
-	return nil
+	return g.accept("changing " + object + " " + strings.Join(losses.Update, ", and "))
+}
+
+func (g *lossGuard) checkDeletion(object string, preview lossPreview) error {
+	losses, err := g.learn(preview)
+	switch {
+	case err != nil:
+		return err
+	case len(losses.Delete) == 0:
+		return g.confirm("this deletes " + object)
+	}
+	return g.accept("deleting " + object + " " + strings.Join(losses.Delete, ", and "))
+}
+
+// learn needs no preview if the command has --force.
+func (g *lossGuard) learn(preview lossPreview) (client.Losses, error) {
+	if g.force {
+		return client.Losses{}, nil
+	}
+	losses, err := preview()
+	if err != nil && !rejectsTheCommand(err) {
+		err = fmt.Errorf("nothing was changed: cannot tell whether this command would delete messages or forget deduplication keys; to skip this check, add --force: %w", err)
+	}
+	return losses, err
 }
 
 // rejectsTheCommand reports whether the error of a preview is one that the command would get with --force too.

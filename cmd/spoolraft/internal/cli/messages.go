@@ -30,9 +30,9 @@ func messagesCommand() *cobra.Command {
 		Args: cobra.ExactArgs(1),
 	}
 	l.add(c.Flags(), false)
-	c.Flags().StringVar(&state, "state", "", "only messages in this state: delayed, visible, pending (leased), failed or unavailable")
-	c.Flags().StringVar(&tenant, "tenant", "", tenantFilterUsage)
-	c.Flags().StringVar(&group, "group", "", groupFilterUsage)
+	c.Flags().StringVarP(&state, "state", "s", "", "only messages in this state: delayed, visible, pending (leased), failed or unavailable")
+	c.Flags().StringVarP(&tenant, "tenant", "t", "", tenantFilterUsage)
+	c.Flags().StringVarP(&group, "group", "g", "", groupFilterUsage)
 	c.Flags().BoolVar(&handles, "handle", false, "include the handles that inspect, recover, run-now and discard accept")
 	c.Flags().BoolVar(&wide, "wide", false, wideReasonUsage)
 	reasons.add(c)

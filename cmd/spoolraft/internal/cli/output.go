@@ -86,6 +86,14 @@ func rate(r *client.RateLimit) string {
 	return fmt.Sprintf("every %dus, burst %d", r.IntervalMicros, r.Burst)
 }
 
+// checkOutputFile rejects a dash, which would become the name of a file although it means a standard stream elsewhere.
+func checkOutputFile(flag, path string) error {
+	if path == term.StandardStream {
+		return exit.Usagef("--%s needs the name of a file to write, and cannot be -", flag)
+	}
+	return nil
+}
+
 // more prints how to get the next page of a listing, if there is one.
 func more(w io.Writer, next string) {
 	if next != "" {

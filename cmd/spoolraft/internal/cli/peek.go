@@ -44,11 +44,11 @@ Exits with code 3 if there are none.`,
   spoolraft peek exports --tenant acme --all --json > acme.jsonl`,
 		Args: cobra.ExactArgs(1),
 	}
-	c.Flags().StringVar(&list.State, "state", "visible", "only messages in this state: delayed, visible, pending (leased), failed or unavailable")
-	c.Flags().StringVar(&list.Tenant, "tenant", "", tenantFilterUsage)
-	c.Flags().StringVar(&list.Group, "group", "", groupFilterUsage)
-	c.Flags().IntVar(&limit, "count", 1, "number of messages to read")
-	c.Flags().BoolVar(&all, "all", false, "read all messages, in every state unless --state is given")
+	c.Flags().StringVarP(&list.State, "state", "s", "visible", "only messages in this state: delayed, visible, pending (leased), failed or unavailable")
+	c.Flags().StringVarP(&list.Tenant, "tenant", "t", "", tenantFilterUsage)
+	c.Flags().StringVarP(&list.Group, "group", "g", "", groupFilterUsage)
+	c.Flags().IntVarP(&limit, "count", "n", 1, "number of messages to read")
+	c.Flags().BoolVarP(&all, "all", "a", false, "read all messages, in every state unless --state is given")
 	c.Flags().StringVar(&text, "contains", "", "only messages whose payload contains this text; ASCII letters match in either case")
 	c.Flags().StringVar(&list.After, "after", "", "only messages after this ID")
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -119,38 +120,52 @@ func countRows(s client.Counts) (rows [][]string) {
 
 func queueDeleteCommand() *cobra.Command {
 	var (
-		r            remote
-		force, drain bool
-		uid          string
+		r        remote
+		question confirmation
+		drain    bool
+		uid      string
 	)
 	c := &cobra.Command{
-		Use:   "delete QUEUE --force|--drain",
+		Use:   "delete QUEUE",
 		Short: "Delete a queue",
 		Long: `Delete a queue, either immediately with its messages or once it is empty. A draining
 queue rejects sends, but its messages can still be received and settled. It also stays until
-its kept results have expired. Either way, its deduplication keys are forgotten.`,
+its kept results have expired. Either way, its deduplication keys are forgotten.
+Without --force or --drain, the command asks at a terminal, and otherwise fails.`,
 		Example: `  spoolraft queue delete jobs --drain
   spoolraft queue delete jobs --force --uid 7`,
 		Args: cobra.ExactArgs(1),
 	}
-	c.Flags().BoolVar(&force, "force", false, "delete the queue and its messages immediately")
+	question.add(c, &r, "delete the queue and its messages immediately")
 	c.Flags().BoolVar(&drain, "drain", false, "reject new sends and delete the queue once it is empty")
 	c.Flags().StringVar(&uid, "uid", "", "delete the queue only if it has this UID, which makes retries safe")
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		const choice = "specify either --force to discard the messages or --drain to wait until the queue is empty"
 		switch {
-		case force && drain:
+		case question.force && drain:
 			return exit.Usagef(choice)
-		case force:
-			return api.DeleteQueue(c.Context(), args[0], uid)
 		case drain:
+			question.announce()
 			return api.DrainQueue(c.Context(), args[0], uid)
+		case question.force:
+			question.announce()
+			return api.DeleteQueue(c.Context(), args[0], uid)
 		}
 		losses, err := api.QueueLosses(c.Context(), args[0], client.Settings{})
-		if err != nil { // The command lacks its flag in any case.
+		if errors.Is(err, client.QueueNotFound) {
+			return err
+		}
+		if err != nil { // The command needs one of its flags then.
 			return exit.Usagef(choice)
 		}
-		return exit.Usagef("nothing was changed: the deletion %s; %s", strings.Join(losses.Delete, ", and "), choice)
+		effect := "deleting the queue " + args[0] + " " + strings.Join(losses.Delete, ", and ")
+		if !question.canAsk() {
+			return exit.Usagef("nothing was changed in %s: %s; %s", question.place(), effect, choice)
+		}
+		if err := question.confirm(effect); err != nil {
+			return err
+		}
+		return api.DeleteQueue(c.Context(), args[0], uid)
 	})
 }
 
@@ -267,6 +282,6 @@ func (l *listFlags) add(f *pflag.FlagSet, match bool) {
 	if match {
 		f.StringVar(&l.Match, "match", "", "only names that match this regular expression")
 	}
-	f.IntVar(&l.Limit, "limit", 100, "maximum number of results, up to 1000")
+	f.IntVarP(&l.Limit, "limit", "L", 100, "maximum number of results, up to 1000")
 	f.StringVar(&l.After, "after", "", "continue a listing after this name or ID")
 }

@@ -37,7 +37,7 @@ something needs --force: a new --dedup-window forgets all deduplication keys, a 
 		},
 	}
 	s.add(c.Flags())
-	guard.add(c)
+	guard.add(c, &r)
 	c.Flags().BoolVar(&s.noDeadLetters, flagNoDeadLetters, false, "keep failed messages in this queue")
 	c.MarkFlagsMutuallyExclusive(flagDeadLetters, flagNoDeadLetters)
 	c.Flags().StringVar(&uid, "uid", "", "update the queue only if it has this UID, and not if it has been recreated")
@@ -51,9 +51,10 @@ something needs --force: a new --dedup-window forgets all deduplication keys, a 
 		case len(args) == 1 && settings == client.Settings{}:
 			return exit.Usagef("nothing to change: give at least one setting")
 		case len(args) == 1:
-			if err := guard.checkUpdate(func() (client.Losses, error) { return api.QueueLosses(c.Context(), args[0], settings) }); err != nil {
+			if err := guard.checkUpdate("the queue "+args[0], func() (client.Losses, error) { return api.QueueLosses(c.Context(), args[0], settings) }); err != nil {
 				return err
 			}
+			settings.Force = true
 			q, err := api.UpdateQueueByUID(c.Context(), args[0], uid, settings)
 			return r.printQueue(c, q, err)
 		case !removesRetention || !onlyRetention || r.json:

@@ -40,8 +40,8 @@ such as an ID. With a filter of reasons, print how many messages a job with it w
   spoolraft queue reasons jobs --state failed --reason-contains timeout`,
 		Args: cobra.ExactArgs(1),
 	}
-	c.Flags().StringVar(&l.State, "state", "", "only messages in this state: delayed, visible, pending (leased) or failed")
-	c.Flags().StringVar(&l.Tenant, "tenant", "", tenantFilterUsage)
+	c.Flags().StringVarP(&l.State, "state", "s", "", "only messages in this state: delayed, visible, pending (leased) or failed")
+	c.Flags().StringVarP(&l.Tenant, "tenant", "t", "", tenantFilterUsage)
 	reasons.add(c)
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		l.ReasonFilter = reasons.given(c)

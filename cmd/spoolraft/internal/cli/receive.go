@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"io"
+	"os"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -51,6 +52,7 @@ type receiver struct {
 	first          *client.Client // the client for each new receive; it does not retry unless --follow is set
 	patient        *client.Client // a client that always retries; used to ack or release messages, and to repeat a receive whose response was lost
 	toFile         bool           // whether the output is a file, which neither stalls nor drops what it has taken, as a pipe can
+	pipe           *os.File       // the output, if it is a pipe from which a message must be read before its ack
 	printed        int
 	grouped        bool // whether any printed message belongs to an ordered group
 }
@@ -61,13 +63,13 @@ func recvCommand() *cobra.Command {
 		Use:        "recv QUEUE",
 		Short:      "Receive messages",
 		GroupID:    groupMessages,
-		SuggestFor: []string{"receive", "consume", "subscribe", "pop", "pull", "get", "dequeue"},
+		SuggestFor: []string{"consume", "subscribe", "pop", "pull", "get", "dequeue"},
 		Long: `Lease the next message and print it. Settle it before its lease expires, or the queue
 delivers it again. If a response is lost, the command retries and gets the same lease.
 If it is interrupted or cannot print a message, it releases that message.
 
---ack acknowledges a message as soon as it is printed, even if it is still waiting in a
-pipe. To acknowledge a message only after it has been processed, use "spoolraft work".
+--ack acknowledges a message once it is printed and, if the output is a pipe, has been read
+from it. To acknowledge a message only after it has been processed, use "spoolraft work".
 If the output is a file, the command takes up to 1,000 messages at a time. If it is killed,
 that many can be delivered again.
 
@@ -86,14 +88,14 @@ interrupted, and waits for a cluster that is unreachable.
 		Args: cobra.ExactArgs(1),
 	}
 	f := c.Flags()
-	f.Var(&r.wait, "wait", "how long to wait for a message (long polling), up to 60s")
+	f.VarP(&r.wait, "wait", "w", "how long to wait for a message (long polling), up to 60s")
 	f.Var(&r.leaseFor, flagLeaseFor, "length of the lease, also called the visibility timeout (default: the queue's)")
-	f.IntVar(&r.count, "count", 1, "number of messages to receive; the command ends early if none arrives within --wait")
+	f.IntVarP(&r.count, "count", "n", 1, "number of messages to receive; the command ends early if none arrives within --wait")
 	f.IntVar(&r.perGroup, "per-group", 1, "number of consecutive messages of an ordered group to lease at once; process them in order")
 	f.StringVar(&r.receiveKey, "receive-key", "", "make one request, which returns the same leases if you repeat the command with this key; use a random value")
-	f.BoolVar(&r.ack, "ack", false, "acknowledge each message once it is printed")
+	f.BoolVar(&r.ack, "ack", false, "acknowledge each message once it is printed, and has left any pipe")
 	f.BoolVar(&r.raw, "raw", false, "print only the payload, byte for byte; requires --ack")
-	f.BoolVar(&r.follow, "follow", false, "keep receiving until interrupted")
+	f.BoolVarP(&r.follow, "follow", "f", false, "keep receiving until interrupted")
 	f.StringVar(&r.separator, "separator", "", `with --raw, text to print after each payload; accepts \n, \t and \0`)
 	c.PreRun = func(c *cobra.Command, _ []string) {
 		r.repeatable = true
@@ -107,6 +109,9 @@ interrupted, and waits for a cluster that is unreachable.
 		}
 		r.queue, r.stdout, r.stderr, r.first, r.patient = args[0], c.OutOrStdout(), c.ErrOrStderr(), api, api
 		r.toFile = term.IsFile(r.stdout)
+		if r.ack && term.IsPipe(r.stdout) {
+			r.pipe, _ = r.stdout.(*os.File)
+		}
 		if !r.follow {
 			r.retry(repeatFor, r.stderr)
 			r.patient = api.WithRetries(r.retryFor, time.Duration(r.timeout), r.onRetry)

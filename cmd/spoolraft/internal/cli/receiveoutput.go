@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
+	"github.com/spoolraft/spoolraft/internal/sleep"
 )
 
 // This file prints and acknowledges the messages that recv has received.
@@ -19,6 +21,11 @@ import (
 // finishing is canceled, handle also abandons the current message.
 func (r *receiver) handle(ctx, finishing context.Context, deliveries []*client.Delivery) error {
 	defer func() { r.release(deliveries) }()
+	if r.pipe != nil && len(deliveries) > 0 {
+		holding, stop := context.WithCancel(finishing)
+		defer stop()
+		go r.keepLeases(holding, deliveries)
+	}
 	for len(deliveries) > 0 && ctx.Err() == nil {
 		part := deliveries[:1]
 		if r.toFile {
@@ -33,11 +40,24 @@ func (r *receiver) handle(ctx, finishing context.Context, deliveries []*client.D
 	return nil
 }
 
+// keepLeases renews leases until ctx ends, because the reader of a pipe may be busy with an earlier message for any time.
+func (r *receiver) keepLeases(ctx context.Context, deliveries []*client.Delivery) {
+	const shortest, longest = 250 * time.Millisecond, 10 * time.Second // The end of a lease is by the server's clock.
+	interval := min(max(time.Until(deliveries[0].LeaseExpiresAt)/3, shortest), longest)
+	renewals := settlementsOf(deliveries, client.OpRenew)
+	for i := range renewals {
+		renewals[i].LeaseFor = time.Duration(r.leaseFor)
+	}
+	for !deliveries[0].LeaseExpiresAt.IsZero() && sleep.For(ctx, interval) {
+		_, _ = r.patient.SettleBatch(ctx, renewals) // Some may be acked by now, and an ack reports a lease that is lost.
+	}
+}
+
 // printAll returns the deliveries that it has printed.
 func (r *receiver) printAll(ctx context.Context, deliveries []*client.Delivery) ([]*client.Delivery, error) {
 	for i, d := range deliveries {
 		if err := r.printUntil(ctx, d); err != nil {
-			return deliveries[:i], exit.Partly(err, "message %s was not printed in full", d.ID)
+			return deliveries[:i], exit.Partly(err, "message %s was not printed and read in full, so it stays in the queue", d.ID)
 		}
 		r.printed++
 		r.grouped = r.grouped || d.Group != ""
@@ -72,7 +92,13 @@ func settlementsOf(deliveries []*client.Delivery, op client.Op) []client.Settle 
 // returns an error as soon as ctx is canceled.
 func (r *receiver) printUntil(ctx context.Context, d *client.Delivery) error {
 	done, first := make(chan error, 1), r.printed == 0
-	go func() { done <- r.print(d, first) }()
+	go func() {
+		err := r.print(d, first)
+		if err == nil && r.pipe != nil {
+			err = term.AwaitRead(ctx, r.pipe)
+		}
+		done <- err
+	}()
 	select {
 	case err := <-done:
 		return err

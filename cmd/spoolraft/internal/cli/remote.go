@@ -33,6 +33,8 @@ type remote struct {
 	spool   string
 	json    bool
 	timeout term.Seconds
+	// contextInUse names the saved context whose cluster the command addresses, if any.
+	contextInUse string
 	// wholeTimeout is set if the user chose the timeout. It then limits a whole request, and otherwise only a stall.
 	wholeTimeout time.Duration
 

@@ -5,10 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -39,12 +37,6 @@ func scheduleCommand() *cobra.Command {
 	return c
 }
 
-// scheduleFlagNames rewords the API's errors for the command line.
-var scheduleFlagNames = strings.NewReplacer(
-	"The field timeZone", "--time-zone", "The field everySeconds", "--every, in seconds,", "The field delaySeconds", "--delay, in seconds,",
-	"The field startAt", "--start", "The field endAt", "--end",
-	"The field attributes", "--attribute", "The field payload", "the payload", "The field ", "--")
-
 func schedulePutCommand() *cobra.Command {
 	var (
 		r                remote
@@ -63,7 +55,7 @@ func schedulePutCommand() *cobra.Command {
 for each tick. An existing schedule keeps its pause, and without --replace also its omitted
 options and payload.
 
-The payload is the argument or a file. To read it from standard input, give --file -.
+The payload is the argument or a file. To read it from standard input, give - as either.
 See docs/guides/recurring-jobs.md.`,
 		Example: `  spoolraft schedule put nightly --cron '30 2 * * *' --time-zone Europe/Berlin --queue reports 'sales'
   spoolraft schedule put poll --every 10s --topic feeds --missed all`,
@@ -78,12 +70,12 @@ See docs/guides/recurring-jobs.md.`,
 	f.StringVar(&s.Missed, "missed", "", "which ticks to send if they are more than a minute late: latest, all or skip (default latest)")
 	f.StringVar(&s.Queue, "queue", "", "queue to send to")
 	f.StringVar(&s.Topic, "topic", "", "topic to publish to")
-	f.StringVar(&file, "file", "", "file with the payload; - is standard input")
+	f.StringVarP(&file, "file", "f", "", "file with the payload; - is standard input")
 	f.Var(&delay, "delay", "time before each message becomes visible")
 	f.IntVar(&s.Priority, "priority", 0, priorityUsage)
-	f.StringVar(&m.Group, "group", "", "ordered group; a failed run blocks the later ones unless the queue has a dead-letter queue")
-	f.StringVar(&m.Tenant, "tenant", "", "tenant of the messages; with the queue's --tenant-concurrency 1, runs do not overlap")
-	f.StringArrayVar(&attributes, "attribute", nil, "attribute to deliver with the payload, as `NAME=VALUE`; repeat the flag for up to 30")
+	f.StringVarP(&m.Group, "group", "g", "", "ordered group; a failed run blocks the later ones unless the queue has a dead-letter queue")
+	f.StringVarP(&m.Tenant, "tenant", "t", "", "tenant of the messages; with the queue's --tenant-concurrency 1, runs do not overlap")
+	f.StringArrayVarP(&attributes, "attribute", "a", nil, "attribute to deliver with the payload, as `NAME=VALUE`; repeat the flag for up to 30")
 	f.BoolVar(&replace, "replace", false, "give the omitted options and payload of an existing schedule their defaults")
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) (err error) {
 		switch {
@@ -101,23 +93,14 @@ See docs/guides/recurring-jobs.md.`,
 		if s.EndAt, err = scheduleTime("end", end); err != nil {
 			return err
 		}
-		var source io.Reader
-		if len(args) > 1 || file != "" {
-			source = c.InOrStdin()
-		} else if isOwnInput(c.InOrStdin()) {
-			source = awaitInput(c.InOrStdin())
-		}
-		if source != nil {
-			if s.Payload, err = readPayload(source, args[1:], file); err != nil {
-				return err
-			}
-		} else if term.IsPipe(c.InOrStdin()) {
-			fmt.Fprintln(c.ErrOrStderr(), "No payload was given. To read one from standard input, add --file -.")
+		var hasPayload bool
+		if s.Payload, hasPayload, err = optionalPayload(c, args[1:], file); err != nil {
+			return err
 		}
 		s.EverySeconds, s.DelaySeconds, s.Attributes, s.Group, s.Tenant = every.Whole(), delay.Whole(), m.Attributes, m.Group, m.Tenant
 		body, _ := json.Marshal(s) // All of its types encode.
 		if _, err := httpapi.ParseSchedule(string(body)); err != nil {
-			return exit.Usagef("nothing was changed: %s", scheduleFlagNames.Replace(err.Error()))
+			return exit.Usagef("nothing was changed: %s", term.InFlagWords(err.Error()))
 		}
 		if !replace {
 			was, err := api.Schedule(c.Context(), args[0])
@@ -125,10 +108,11 @@ See docs/guides/recurring-jobs.md.`,
 				return err
 			}
 			s = keepOmittedOfSchedule(f, s, was.ScheduleSettings)
-			if hasPayload := len(args) > 1 || file != "" || len(s.Payload) > 0; !hasPayload {
+			if !hasPayload {
 				s.Payload = was.Payload
 			}
 		}
+		s.Replace = true // It has all that is to stay.
 		stored, err := api.PutSchedule(c.Context(), args[0], s)
 		return r.printSchedule(c, stored, err)
 	})
@@ -172,8 +156,9 @@ func scheduleActionCommand(verb, short string, act func(*client.Client, context.
 
 func scheduleDeleteCommand() *cobra.Command {
 	var (
-		r      remote
-		tenant string
+		r        remote
+		question confirmation
+		tenant   string
 	)
 	c := &cobra.Command{
 		Use:   "delete [SCHEDULE]",
@@ -182,17 +167,24 @@ func scheduleDeleteCommand() *cobra.Command {
   spoolraft schedule delete --tenant acme`,
 		Args: cobra.MaximumNArgs(1),
 	}
-	c.Flags().StringVar(&tenant, "tenant", "", "delete all schedules of this tenant instead")
+	c.Flags().StringVarP(&tenant, "tenant", "t", "", "delete all schedules of this tenant instead")
+	question.add(c, &r, usageOfQuestion)
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
-		switch {
-		case len(args) == 1 && !c.Flags().Changed("tenant"):
+		if (len(args) == 1) == (tenant != "") {
+			return exit.Usagef("give either a schedule, or --tenant with a name")
+		}
+		if len(args) == 1 {
+			if err := question.confirm("this deletes the schedule " + args[0]); err != nil {
+				return err
+			}
 			return api.DeleteSchedule(c.Context(), args[0])
-		case len(args) == 0 && tenant != "":
-			deleted, err := deleteSchedulesOf(c.Context(), api, tenant)
-			term.Notef(c.ErrOrStderr(), "schedules deleted for the tenant %s: %d", tenant, deleted)
+		}
+		if err := question.confirm("this deletes all schedules of the tenant " + tenant); err != nil {
 			return err
 		}
-		return exit.Usagef("give either a schedule, or --tenant with a name")
+		deleted, err := deleteSchedulesOf(c.Context(), api, tenant)
+		term.Notef(c.ErrOrStderr(), "schedules deleted for the tenant %s: %d", tenant, deleted)
+		return err
 	})
 }
 
@@ -222,17 +214,9 @@ func scheduleListCommand() *cobra.Command {
   spoolraft schedule list --tenant acme`, Args: cobra.NoArgs}
 	l.add(c.Flags(), false)
 	c.Flags().StringVar(&filter.Prefix, "prefix", "", "only names that begin with this text")
-	c.Flags().StringVar(&filter.Tenant, "tenant", "", "only the schedules of this tenant")
-	return r.command(c, func(c *cobra.Command, api *client.Client, _ []string) (err error) {
-		var page client.Page[client.Schedule]
-		switch f := c.Flags(); {
-		case f.Changed("tenant") && filter.Tenant == "", f.Changed("prefix") && filter.Prefix == "":
-			return exit.Usagef("--tenant and --prefix must not be empty: omit them to list all schedules")
-		case filter == client.ScheduleFilter{}:
-			page, err = api.Schedules(c.Context(), l.List)
-		default:
-			page, err = api.FindSchedules(c.Context(), filter, l.List)
-		}
+	c.Flags().StringVarP(&filter.Tenant, "tenant", "t", "", "only the schedules of this tenant")
+	return r.command(c, func(c *cobra.Command, api *client.Client, _ []string) error {
+		page, err := schedules(c.Context(), api, filter, l.List)
 		if err != nil || r.json {
 			return r.printResponse(c, err)
 		}
@@ -248,6 +232,13 @@ func scheduleListCommand() *cobra.Command {
 		more(c.ErrOrStderr(), page.Next)
 		return table(c.OutOrStdout(), rows)
 	})
+}
+
+func schedules(ctx context.Context, api *client.Client, filter client.ScheduleFilter, l client.List) (client.Page[client.Schedule], error) {
+	if filter == (client.ScheduleFilter{}) {
+		return api.Schedules(ctx, l)
+	}
+	return api.FindSchedules(ctx, filter, l)
 }
 
 func (r *remote) printSchedule(c *cobra.Command, s client.Schedule, err error) error {

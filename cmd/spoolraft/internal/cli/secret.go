@@ -16,7 +16,7 @@ func readSecretLines(stdin io.Reader, flag, path string) (lines []string, _ erro
 	if path == "" {
 		return nil, exit.Usagef("--%s needs the name of a file, or - for standard input", flag)
 	}
-	text, err := textfile.ReadInput(stdin, path)
+	text, err := textfile.ReadInput(stdin, path, textfile.MaxSettingsBytes)
 	if failure, ok := errors.AsType[*fs.PathError](err); ok {
 		err = failure.Err
 	}

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -30,7 +31,7 @@ func sendCommand() *cobra.Command {
 		Short:      "Send a message",
 		GroupID:    groupMessages,
 		SuggestFor: []string{"produce", "push", "put", "enqueue"},
-		Long: `Send a message. The payload is the argument, a file, or standard input.
+		Long: `Send a message. The payload is the argument, a file, or standard input, which - also names.
 
 If a response is lost, the command retries for --retry-for, and stores each message once.
 With --dedup-key (an idempotency key), that also holds if you run it again within the
@@ -98,16 +99,16 @@ func sendingCommand(to destination, c *cobra.Command) *cobra.Command {
 	)
 	c.Args = cobra.RangeArgs(1, 2)
 	f := c.Flags()
-	f.StringVar(&file, "file", "", "file to read; - is standard input")
+	f.StringVarP(&file, "file", "f", "", "file to read; - is standard input")
 	many.Add(f)
 	f.Var(&delay, "delay", "time before the message becomes visible")
 	f.StringVar(&deliverAt, "deliver-at", "", "`time` at which the message becomes visible, with an offset, such as 2027-03-01T09:00:00+01:00")
 	f.IntVar(&m.Priority, "priority", 0, priorityUsage)
 	f.StringVar(&m.Key, "dedup-key", "", "deduplication (idempotency) key, or the name of an import; any text")
 	f.StringVar(&m.KeyHash, "dedup-hash", "", "deduplication key given as a hash: the first 16 bytes of its SHA-256, in hex")
-	f.StringVar(&m.Group, "group", "", "ordered group; its messages are delivered one at a time, in the order they were sent; each tenant has its own groups")
-	f.StringArrayVar(&attributes, "attribute", nil, "attribute to deliver with the payload, as `NAME=VALUE`; repeat the flag for up to 32")
-	f.StringVar(&m.Tenant, "tenant", "", "customer or class of work; tenants take turns, so that one's backlog does not delay the others")
+	f.StringVarP(&m.Group, "group", "g", "", "ordered group; its messages are delivered one at a time, in the order they were sent; each tenant has its own groups")
+	f.StringArrayVarP(&attributes, "attribute", "a", nil, "attribute to deliver with the payload, as `NAME=VALUE`; repeat the flag for up to 32")
+	f.StringVarP(&m.Tenant, "tenant", "t", "", "customer or class of work; tenants take turns, so that one's backlog does not delay the others")
 	if !to.isTopic {
 		f.BoolVar(&m.Handle, "handle", false, "print a handle with which the message can be inspected or canceled")
 		wait.add(c)
@@ -131,6 +132,9 @@ func sendingCommand(to destination, c *cobra.Command) *cobra.Command {
 	}
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		m.Delay = time.Duration(delay)
+		if many.Many() && file == "" && slices.Equal(args[1:], []string{term.StandardStream}) {
+			args = args[:1]
+		}
 		if err := setDeliverAt(&m, deliverAt); err != nil {
 			return err
 		}
@@ -229,7 +233,7 @@ func setMetadata(m *client.Message, attributes []string) error {
 	}
 	text, _ := json.Marshal(item) // Strings and numbers always encode.
 	if err := httpapi.CheckSendItem(text); err != nil {
-		return exit.Usagef("nothing was sent: %v", err)
+		return exit.Usagef("nothing was sent: %s", term.InFlagWords(err.Error()))
 	}
 	return nil
 }
@@ -295,26 +299,4 @@ func checkKey(c *cobra.Command, m *client.Message) error {
 	default:
 		return nil
 	}
-}
-
-func readPayload(stdin io.Reader, args []string, file string) ([]byte, error) {
-	switch {
-	case len(args) > 0 && file != "":
-		return nil, exit.Usagef("give the payload as an argument or with --file, not both")
-	case len(args) > 0:
-		return []byte(args[0]), nil
-	case file != "" && file != "-":
-		payload, err := os.ReadFile(file)
-		if err != nil {
-			return nil, exit.Failure{Err: fmt.Errorf("the payload could not be read, so nothing was sent: %w", err)}
-		}
-		return payload, nil
-	case file == "" && term.IsDevice(stdin):
-		return nil, exit.Usagef("no payload: give it as an argument, with --file, or on standard input")
-	}
-	payload, err := io.ReadAll(stdin)
-	if err != nil {
-		return nil, exit.Failure{Err: fmt.Errorf("the payload could not be read, so nothing was sent: %w", err)}
-	}
-	return payload, nil
 }

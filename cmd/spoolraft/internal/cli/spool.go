@@ -90,15 +90,16 @@ A suspended spool keeps its messages, but any retention keeps running.`,
 		Args: cobra.ExactArgs(1),
 	}
 	s.add(c.Flags())
-	guard.add(c)
+	guard.add(c, &r)
 	return r.spoolless(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		given := s.given(c.Flags())
 		if given == (client.SpoolSettings{}) {
 			return exit.Usagef("nothing to change: give at least one quota, or --suspend")
 		}
-		if err := guard.checkUpdate(func() (client.Losses, error) { return api.SpoolLosses(c.Context(), args[0], given) }); err != nil {
+		if err := guard.checkUpdate("the spool "+args[0], func() (client.Losses, error) { return api.SpoolLosses(c.Context(), args[0], given) }); err != nil {
 			return err
 		}
+		given.Force = true
 		changed, err := api.UpdateSpool(c.Context(), args[0], given)
 		return r.printSpool(c, changed, err)
 	})
@@ -132,13 +133,13 @@ default is then only emptied, and stays suspended.`,
   spoolraft spool delete moved --force`,
 		Args: cobra.ExactArgs(1),
 	}
-	guard.add(c)
+	guard.add(c, &r)
 	return r.spoolless(c, func(c *cobra.Command, api *client.Client, args []string) error {
+		if err := guard.checkDeletion("the spool "+args[0], func() (client.Losses, error) { return api.SpoolLosses(c.Context(), args[0], client.SpoolSettings{}) }); err != nil {
+			return err
+		}
 		if guard.force {
 			return deleteByForce(c.Context(), api, args[0])
-		}
-		if err := guard.checkDeletion(func() (client.Losses, error) { return api.SpoolLosses(c.Context(), args[0], client.SpoolSettings{}) }); err != nil {
-			return err
 		}
 		err := api.DeleteSpool(c.Context(), args[0])
 		if errors.Is(err, client.SpoolNotEmpty) {

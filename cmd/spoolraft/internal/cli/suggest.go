@@ -12,6 +12,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+	"github.com/spoolraft/spoolraft/internal/nearmiss"
 )
 
 const wrongLetters = 2 // the largest edit distance at which a name is suggested
@@ -55,7 +56,9 @@ func noFlag(c *cobra.Command, err error) error {
 	}
 	var meant []string
 	c.Flags().VisitAll(func(f *pflag.Flag) {
-		if strings.Contains(f.Name, name) || strings.Contains(name, f.Name) {
+		isMistyped := nearmiss.Meant(name, nearmiss.Names(f.Name)) != ""
+		isSynonym := name == "yes" && f.Name == "force"
+		if isMistyped || isSynonym || strings.Contains(f.Name, name) || strings.Contains(name, f.Name) {
 			meant = append(meant, "--"+f.Name)
 		}
 	})

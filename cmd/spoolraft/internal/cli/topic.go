@@ -111,16 +111,17 @@ func topicUpdateCommand() *cobra.Command {
 		Args:    cobra.ExactArgs(1),
 	}
 	s.add(c.Flags())
-	guard.add(c)
+	guard.add(c, &r)
 	c.Flags().StringVar(&uid, "uid", "", "update the topic only if it has this UID, and not if it has been recreated")
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		settings := s.given(c.Flags())
 		if settings == (client.TopicSettings{}) {
 			return exit.Usagef("nothing to change: give at least one setting")
 		}
-		if err := guard.checkUpdate(func() (client.Losses, error) { return api.TopicLosses(c.Context(), args[0], settings) }); err != nil {
+		if err := guard.checkUpdate("the topic "+args[0], func() (client.Losses, error) { return api.TopicLosses(c.Context(), args[0], settings) }); err != nil {
 			return err
 		}
+		settings.Force = true
 		t, err := api.UpdateTopic(c.Context(), args[0], uid, settings)
 		return r.printTopic(c, t, err)
 	})
@@ -140,10 +141,10 @@ A topic with a deduplication window needs --force.`,
 		Example: `  spoolraft topic delete orders --force`,
 		Args:    cobra.ExactArgs(1),
 	}
-	guard.add(c)
+	guard.add(c, &r)
 	c.Flags().StringVar(&uid, "uid", "", "delete the topic only if it has this UID, which makes retries safe")
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
-		if err := guard.checkDeletion(func() (client.Losses, error) { return api.TopicLosses(c.Context(), args[0], client.TopicSettings{}) }); err != nil {
+		if err := guard.checkDeletion("the topic "+args[0], func() (client.Losses, error) { return api.TopicLosses(c.Context(), args[0], client.TopicSettings{}) }); err != nil {
 			return err
 		}
 		return api.DeleteTopic(c.Context(), args[0], uid)
@@ -211,7 +212,7 @@ See docs/reference/http-topics.md#filters for the syntax of filters.`,
 			return exit.Usagef(`nothing was changed: --filter must be a JSON object in single quotes, such as '{"type": ["paid"]}'`)
 		}
 		o.Filter = json.RawMessage(filter)
-		o.RemoveFilter = replace || filter != "" // It may be {}.
+		o.Replace = true // It will have all that is to stay.
 		if !replace {
 			before, err := api.Topic(c.Context(), args[0])
 			if e, ok := errors.AsType[*client.Error](err); ok && e.Status == http.StatusForbidden {
@@ -256,14 +257,21 @@ func keep[T any](f *pflag.FlagSet, flag string, to *T, stored T) {
 }
 
 func topicUnsubscribeCommand() *cobra.Command {
-	var r remote
+	var (
+		r        remote
+		question confirmation
+	)
 	c := &cobra.Command{
 		Use:     "unsubscribe TOPIC QUEUE",
 		Short:   "Stop copying a topic's messages to a queue, which keeps those that it has",
 		Example: `  spoolraft topic unsubscribe orders billing`,
 		Args:    cobra.ExactArgs(2),
 	}
+	question.add(c, &r, usageOfQuestion)
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
+		if err := question.confirm("the queue " + args[1] + " will get no more messages from the topic " + args[0]); err != nil {
+			return err
+		}
 		return api.Unsubscribe(c.Context(), args[0], args[1])
 	})
 }
@@ -282,13 +290,13 @@ func topicMatchCommand() *cobra.Command {
   spoolraft topic match orders --file order.json`,
 		Args: cobra.RangeArgs(1, 2),
 	}
-	c.Flags().StringVar(&file, "file", "", "file with the payload; - is standard input")
-	c.Flags().StringArrayVar(&attributes, "attribute", nil, "attribute of the message, as `NAME=VALUE`; repeat the flag for up to 32")
-	c.Flags().StringVar(&m.Tenant, "tenant", "", "tenant of the message")
+	c.Flags().StringVarP(&file, "file", "f", "", "file with the payload; - is standard input")
+	c.Flags().StringArrayVarP(&attributes, "attribute", "a", nil, "attribute of the message, as `NAME=VALUE`; repeat the flag for up to 32")
+	c.Flags().StringVarP(&m.Tenant, "tenant", "t", "", "tenant of the message")
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		err := setMetadata(&m, attributes)
-		if err == nil && (len(args) > 1 || file != "") {
-			m.Payload, err = readPayload(c.InOrStdin(), args[1:], file)
+		if err == nil {
+			m.Payload, _, err = optionalPayload(c, args[1:], file)
 		}
 		if err != nil {
 			return err

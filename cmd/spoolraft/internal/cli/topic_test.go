@@ -29,11 +29,12 @@ func TestTopicCommands(t *testing.T) {
 
 	s.prints(`publish orders {"total":100} --dedup-key a`, "published to 2 queues")
 	s.prints(`publish orders {"total":100} --dedup-key a`, "already there")
-	if out := s.ok("publish orders --json", ""); !strings.Contains(out, `"copies":1`) {
-		t.Errorf("publishing an empty payload printed %q", out)
+	s.exits(exit.Refused, "unreadable_payload", "", `publish orders {"total":NaN} --dedup-key b`)
+	if out := s.ok("publish orders {} --json --dedup-key b"); !strings.Contains(out, `"copies":1`) {
+		t.Errorf("the corrected publish printed %q", out)
 	}
 	s.exits(exit.Usage, "unknown flag: --handle", "", "publish orders x --handle")
-	s.holds("all", `{"total":100}`, "")
+	s.holds("all", `{"total":100}`, "{}")
 	s.holds("large", `{"total":100}`)
 	s.prints("topic get orders", "Published 2, of which 0 reached no queue", "large active 1 1 0")
 	s.prints("topic list", "orders 2 1h no 2 0")
@@ -43,7 +44,7 @@ func TestTopicCommands(t *testing.T) {
 
 	s.ok("topic unsubscribe orders all")
 	s.prints("topic update orders --require-match", "Require match yes")
-	s.exits(exit.Refused, "no_subscription", "", "publish orders small")
+	s.exits(exit.Refused, "no_subscription", "", "publish orders {}")
 	s.ok("topic delete orders --force")
 	s.exits(exit.Refused, "topic_not_found", "", "topic get orders")
 }
@@ -81,14 +82,14 @@ func TestFilterTextKeepsEscapedBackslashes(t *testing.T) {
 func TestBenchPublishes(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
-	s.ok("queue create a")
-	s.ok("queue create b")
 	for _, mode := range []string{"send", "send-batch"} {
-		before := s.counts("a").Total
-		got := runAlone("", []string{"bench", mode, "--publish", "--queues=a,b", "--nodes", s.url, "--key=k", "--clients=1", "--batch=3", "--rate=20", "--warmup=0s", "--duration=100ms"})
-		if a, b := s.counts("a").Total, s.counts("b").Total; got.code != exit.Done || !strings.Contains(got.stdout, "copies/s") || a == before || a != b {
-			t.Errorf("%s stored %d and %d copies: %+v", mode, a, b, got)
+		got := runAlone("", []string{"bench", mode, "--publish", "--new-queues=2", "--nodes", s.url, "--key=k", "--clients=1", "--batch=3", "--rate=20", "--warmup=0s", "--duration=100ms"})
+		if got.code != exit.Done || !strings.Contains(got.stdout, "copies/s") {
+			t.Errorf("%s: %+v", mode, got)
 		}
+	}
+	if page, err := s.api.Queues(t.Context(), client.List{}); err != nil || len(page.Items) > 0 {
+		t.Errorf("bench left queues behind: %+v, %v", page, err)
 	}
 	if page, err := s.api.Topics(t.Context(), client.List{}); err != nil || len(page.Items) > 0 {
 		t.Errorf("bench left topics behind: %+v, %v", page, err)

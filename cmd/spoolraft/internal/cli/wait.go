@@ -27,7 +27,7 @@ type waitFlags struct {
 }
 
 func (w *waitFlags) add(c *cobra.Command) {
-	c.Flags().BoolVar(&w.on, "wait", false, "wait until the message has ended, and print its result")
+	c.Flags().BoolVarP(&w.on, "wait", "w", false, "wait until the message has ended, and print its result")
 	c.Flags().Var(&w.limit, "wait-timeout", "how long --wait waits (default: no limit)")
 }
 

@@ -21,7 +21,7 @@ import (
 var errNotSent = errors.New("not sent, because the import stopped at an earlier message")
 
 func (im *importer) importBatch(ctx context.Context, stdin io.Reader, file string) error {
-	text, err := textfile.ReadInput(stdin, file)
+	text, err := textfile.ReadInput(stdin, file, textfile.MaxDataBytes())
 	if err != nil {
 		return inputError(err)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/installed"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
+	"github.com/spoolraft/spoolraft/internal/nearmiss"
 )
 
 // onData sets up a command that works on a node's data directory. If the flag is missing, the command takes
@@ -24,7 +25,11 @@ func onData(c *cobra.Command, run func(c *cobra.Command, dir string) error) *cob
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		dir := *flag
 		if !c.Flags().Changed("data") { // An empty flag may be an unset shell variable, and must not select a node.
-			dir = cmp.Or(os.Getenv("SPOOLRAFT_DATA"), installedNode().Data)
+			named, err := nearmiss.Getenv("SPOOLRAFT_DATA")
+			if err != nil {
+				return exit.Usagef("nothing was changed: %v", err)
+			}
+			dir = cmp.Or(named, installedNode().Data)
 		}
 		if dir == "" {
 			return exit.Usagef("--data is required: give the node's data directory")

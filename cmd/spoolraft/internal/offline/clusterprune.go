@@ -26,7 +26,7 @@ of disk space. --force deletes the old data anyway, which makes room for a resto
 		Args: cobra.NoArgs,
 	}
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "describe the old data on standard output, and delete nothing")
-	c.Flags().BoolVar(&force, "force", false, "delete the old data even if the node has no other")
+	c.Flags().BoolVarP(&force, "force", "f", false, "delete the old data even if the node has no other")
 	return onData(c, func(c *cobra.Command, dir string) error {
 		if !storage.Exists(dir) {
 			return exit.Failure{Err: fmt.Errorf("%s does not exist: check --data", dir)}

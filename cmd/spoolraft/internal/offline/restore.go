@@ -148,7 +148,7 @@ and no node starts on it. After a crash, run the command again.`,
 	f.StringVar(&to.NodeID, "node-id", "", "name of the first node (env SPOOLRAFT_NODE_ID; default: that of the installed systemd service)")
 	f.StringVar(&to.LogStore, "log-store", "", "Raft log store that the node will use: wal or bolt (env SPOOLRAFT_LOG_STORE; default: that of the replaced data, or wal)")
 	f.BoolVar(&withoutKeys, "without-keys", false, "do not restore the API keys stored in the cluster")
-	f.BoolVar(&to.Replace, "force", false, "replace the old cluster, and move the directory's data aside")
+	f.BoolVarP(&to.Replace, "force", "f", false, "replace the old cluster, and move the directory's data aside")
 	f.BoolVar(&to.Isolated, "isolated", false, "make a copy for a drill, which contacts no other node and no outside system; needs --data")
 	return onData(c, func(c *cobra.Command, dir string) error {
 		if to.Isolated && !f.Changed("data") {

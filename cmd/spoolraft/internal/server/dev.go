@@ -344,6 +344,9 @@ func (c devConfig) welcome(listeners []apiListeners) string {
 	for _, url := range urls {
 		fmt.Fprintf(&b, "  %s\n", url)
 	}
+	if strings.HasPrefix(c.listen, "127.0.0.1:") {
+		b.WriteString("\nIn a container, add --listen :8080 to reach it through a published port.\n")
+	}
 	fmt.Fprintf(&b, `
 In a browser: %[1]s/console/
 

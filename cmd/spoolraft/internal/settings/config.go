@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,6 +21,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi"
 	"github.com/spoolraft/spoolraft/internal/budget"
+	"github.com/spoolraft/spoolraft/internal/nearmiss"
 )
 
 // Config is the configuration of the serve command.
@@ -206,19 +206,30 @@ func EnvName(flag string) string {
 	return envPrefix + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
 
-func fromEnv(f *pflag.FlagSet) error {
-	var err error
+// fromEnv sets the flags that were not given. It goes on after a mistake, and returns the first.
+func fromEnv(f *pflag.FlagSet) (first error) {
+	known := variablesOf(f)
 	f.VisitAll(func(flag *pflag.Flag) {
-		name := EnvName(flag.Name)
-		text, ok := os.LookupEnv(name)
-		if !ok || text == "" || flag.Changed || err != nil {
-			return
-		}
-		if e := f.Set(flag.Name, text); e != nil {
-			err = Errorf("%s is %q: %s", name, text, valueError(e))
+		if !flag.Changed {
+			first = cmp.Or(first, fromVariable(f, flag.Name, known))
 		}
 	})
-	return err
+	return first
+}
+
+func fromVariable(f *pflag.FlagSet, flag string, known []string) error {
+	name := EnvName(flag)
+	text, err := nearmiss.Getenv(name, known...)
+	if err != nil {
+		return Errorf("%v", err)
+	}
+	if text == "" {
+		return nil
+	}
+	if err := f.Set(flag, text); err != nil {
+		return Errorf("%s is %q: %s", name, text, valueError(err))
+	}
+	return nil
 }
 
 func (c *Config) fromFile(f *pflag.FlagSet) error {

@@ -11,6 +11,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/spoolraft/spoolraft/fsm"
+
+	"github.com/spoolraft/spoolraft/test/support/typos"
 )
 
 func resolve(t *testing.T, args ...string) (Config, error) {
@@ -85,9 +87,38 @@ func TestSecondDocument(t *testing.T) {
 	}
 }
 
+func TestEveryNearMissOfAVariableStopsTheNode(t *testing.T) {
+	_, f := newConfig()
+	known := variablesOf(f)
+	for _, name := range known {
+		for _, typed := range typos.Of(name) {
+			if slices.Contains(known, typed) {
+				continue
+			}
+			t.Run(typed, func(t *testing.T) {
+				t.Setenv(typed, "x")
+				_, err := resolve(t)
+				meant := strings.Replace(name, "HTTPS", "HTTP", 1) // Some mistakes are as near to one as to the other.
+				if err == nil || !strings.Contains(err.Error(), typed+" would be ignored: rename it to "+meant) {
+					t.Error(err)
+				}
+			})
+		}
+	}
+}
+
+func TestTheVariablesOfClientsDoNotStopTheNode(t *testing.T) {
+	for _, name := range []string{"SPOOLER_API", "SPOOLER_KEY", "SPOOLER_SPOOL", "SPOOLER_QUEUE", "SPOOLRAFT_BINARY", "SPOOLRAFT_IMAGE"} {
+		t.Setenv(name, "x")
+	}
+	if _, err := resolve(t, "--node-id", "n1", "--data", "d", "--insecure-any-key"); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestMisspeltVariables(t *testing.T) {
 	for name, misspelt := range map[string]bool{
-		"PEERTLS": true, "GOSSIP_KEY": true, "PEER_TLS": false, "SECRET_REDIS": false,
+		"OF_A_LATER_RELEASE": true, "PEER_TLS": false, "SECRET_REDIS": false,
 		"SERVICE_HOST": false, "PORT_8080_TCP_ADDR": false, "NODES_SERVICE_PORT_PEER": false, // Kubernetes sets these variables.
 	} {
 		t.Run(name, func(t *testing.T) {

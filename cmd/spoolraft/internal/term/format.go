@@ -1,15 +1,21 @@
 package term
 
 import (
+	"errors"
 	"strings"
 	"time"
 
+	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/internal/loss"
 )
 
-// OneLine formats an error as one escaped line without a final period.
+// OneLine formats an error as one escaped line without a final period. It rewords what a server has said.
 func OneLine(err error) string {
-	return Visible(strings.TrimSuffix(strings.Join(strings.Fields(err.Error()), " "), "."))
+	text := err.Error()
+	if _, isResponse := errors.AsType[*client.Error](err); isResponse {
+		text = InFlagWords(text)
+	}
+	return Visible(strings.TrimSuffix(strings.Join(strings.Fields(text), " "), "."))
 }
 
 // Span formats seconds in the largest unit that divides them evenly.

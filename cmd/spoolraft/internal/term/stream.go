@@ -10,9 +10,9 @@ import (
 // IsDevice reports whether r is a terminal or another character device, such as /dev/null.
 func IsDevice(r io.Reader) bool { return is(r, os.ModeDevice|os.ModeCharDevice) }
 
-// IsTerminal reports whether w is a terminal.
-func IsTerminal(w io.Writer) bool {
-	f, ok := w.(*os.File)
+// IsTerminal reports whether a reader or writer is a terminal.
+func IsTerminal(stream any) bool {
+	f, ok := stream.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 

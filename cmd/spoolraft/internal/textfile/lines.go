@@ -1,6 +1,11 @@
 package textfile
 
-import "bytes"
+import (
+	"bytes"
+	"fmt"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
 
 // Line is a line without its ending.
 type Line struct {
@@ -25,6 +30,9 @@ type Splitter struct {
 // the lines before the mistake. The returned lines remain valid after later calls, and the caller may
 // reuse block.
 func (s *Splitter) Split(block []byte, last bool) (lines []Line, err error) {
+	if limit := s.maxPending(); int64(len(s.pending)) > limit {
+		return nil, fmt.Errorf("%s, line %d: %w", s.File, s.number+1, errTooLarge(limit))
+	}
 	s.pending = append(s.pending, block...)
 	if !last && !bytes.Contains(block, lineFeed) {
 		return nil, nil
@@ -56,4 +64,13 @@ func (s *Splitter) Split(block []byte, last bool) (lines []Line, err error) {
 		lines = append(lines, Line{s.number, line})
 	}
 	return lines, nil
+}
+
+// maxPending limits a line, or else a whole stream whose lines are not known before its end.
+func (s *Splitter) maxPending() int64 {
+	start := s.pending[:min(len(s.pending), 1<<20)]
+	if isReadWhole := s.number == 0 && !s.Raw && (hasUTF16Mark(start) || bytes.IndexByte(start, '\r') >= 0); isReadWhole {
+		return MaxDataBytes()
+	}
+	return fsm.MaxPayloadBytes
 }

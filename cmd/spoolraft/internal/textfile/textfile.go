@@ -9,7 +9,6 @@ package textfile
 import (
 	"bytes"
 	"fmt"
-	"os"
 	"unicode/utf8"
 
 	"golang.org/x/text/encoding/unicode"
@@ -55,7 +54,7 @@ var (
 
 // Read reads and decodes a file.
 func Read(path string) (Text, error) {
-	data, err := os.ReadFile(path)
+	data, err := readFile(path)
 	if err != nil {
 		return Text{}, err
 	}
@@ -66,7 +65,7 @@ func Read(path string) (Text, error) {
 // certificates, whose parsers accept only ASCII outside of comments. A comment in a legacy encoding
 // therefore cannot change the result.
 func ReadASCII(path string) ([]byte, error) {
-	data, err := os.ReadFile(path)
+	data, err := readFile(path)
 	if err != nil {
 		return nil, err
 	}

@@ -60,6 +60,16 @@ def test_an_edit_loses_nothing_unasked(spool: Spool):
         edit(True)
 
 
+def test_an_explicit_empty_value_is_no_omission(spool: Spool):
+    client = spool.client
+    client.create_topic("t")
+    client.subscribe("t", "q", sns_envelope=True, unordered=True)
+    assert not client.subscribe("t", "q", sns_envelope=False, unordered=False)["unordered"]
+    client.put_schedule("s", cron="@yearly", queue="q", priority=2, delay=1.5, attributes={"a": "b"})
+    changed = client.put_schedule("s", cron="@yearly", queue="q", priority=0, delay=0, attributes={})
+    assert not {"priority", "delaySeconds", "attributes"} & changed.keys()
+
+
 def test_a_batch_of_strings_says_what_it_needs(spool: Spool):
     with pytest.raises(TypeError, match=r"Message\(payload\), not str"):
         spool.client.send_batch("q", ["a", "b"])

@@ -119,13 +119,13 @@ def test_a_result_that_cannot_be_stored_fails_its_job_at_once(spool: Spool, resu
 def test_a_return_value_is_ignored_without_the_setting_or_after_a_settlement(spool: Spool) -> None:
     run_once(spool, lambda job: (spool.client.ack(job, result="own"), object()))
     assert only_status(spool).text == "own"
-    spool.client.update_queue("q", resultRetentionSeconds=0)
+    spool.client.update_queue("q", resultRetentionSeconds=0, force=True)
     run_once(spool, lambda _: object())
     assert spool.stats()["ackedTotal"] == 2
 
 
 def test_a_job_is_acked_if_its_queue_stops_keeping_results(spool: Spool) -> None:
-    run_once(spool, lambda _: spool.client.update_queue("q", resultRetentionSeconds=0))
+    run_once(spool, lambda _: spool.client.update_queue("q", resultRetentionSeconds=0, force=True))
     assert spool.stats()["ackedTotal"] == 1
 
 
@@ -214,7 +214,7 @@ def test_a_timeout_resumes_beyond_the_window_of_its_key(spool: Spool) -> None:
     spool.client.send("q", "job", dedup_key="k")
     with pytest.raises(WaitTimeout) as timeout:
         spool.client.wait(DedupKey("q", "k"), timeout=5)
-    spool.client.update_queue("q", dedupWindowSeconds=0)
+    spool.client.update_queue("q", dedupWindowSeconds=0, force=True)
     finish(spool, 1)
     assert spool.client.wait(timeout.value.ref).text == "job"
 

@@ -445,7 +445,9 @@ export class Admin<P extends object> {
     const { fields, body } = encode({ ...message, payload });
     const timing = { cron, timeZone, everySeconds: everyMs && everyMs / 1000, missed };
     const period = { startAt: encodeTime("startAt", startAt), endAt: encodeTime("endAt", endAt) };
-    const all = { ...timing, ...period, ...fields, queue, topic, payloadBase64: body.toString("base64") };
+    const { delayMs, priority, attributes } = message; // The fields of a message omit these if they are empty.
+    const given = { ...fields, delaySeconds: fields.delaySeconds ?? delayMs, priority, attributes };
+    const all = { ...timing, ...period, ...given, queue, topic, payloadBase64: body.toString("base64") };
     const request = resource<api.Schedule>("PUT", this.requests.schedule(name), "state", all);
     return this.call(preferring(request, { "no-loss": !replace }), options);
   }

@@ -154,7 +154,7 @@ test("messages expire only in a queue with a retention", async (t) => {
   await client.send("q", "a");
   const expiry = async () => (await client.listMessages("q"))[0].expiresAt;
   assert.equal(await expiry(), undefined);
-  await client.updateQueue("q", { retentionSeconds: 3600 });
+  await client.updateQueue("q", { retentionSeconds: 3600 }, { force: true });
   assert(Date.parse(await expiry()) > Date.now());
   await client.updateQueue("q", { retentionSeconds: 0 });
   assert.equal(await expiry(), undefined);
@@ -193,7 +193,9 @@ test("schedules", async (t) => {
   await client.pauseSchedule("often");
   assert.equal((await client.putSchedule("often", definition)).state, "paused");
   await client.resumeSchedule("often");
-  await client.putSchedule("often", { cron: "30 2 * * *", timeZone: "Asia/Tokyo", queue: "q" });
+  await client.putSchedule("often", { ...definition, priority: 2, delayMs: 1000, attributes: { a: "b" } });
+  await client.putSchedule("often", { ...definition, priority: 0, delayMs: 0, attributes: {} });
+  await client.putSchedule("often", { cron: "30 2 * * *", timeZone: "Asia/Tokyo", queue: "q" }, { replace: true });
   assert.match((await client.getSchedule("often")).nextTicks[0], /T17:30:00/);
   await assert.rejects(client.putSchedule("bad", { cron: "@daily", timeZone: "Mars", queue: "q" }), /timeZone/);
   await assert.rejects(client.putSchedule("bad", { everyMs: 60, queue: "q" }), /everyMs/);

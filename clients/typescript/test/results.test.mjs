@@ -60,7 +60,7 @@ test("a queue without results ignores a return value, also if it loses the setti
   await client.sendBatch("q", [{ payload: "disable" }, { payload: "later" }]);
   const toJSON = t.mock.fn();
   const worker = startWorker(t, client, "q", async ({ text, report }) => {
-    if (text === "disable") return client.updateQueue("q", { resultRetentionSeconds: 0 });
+    if (text === "disable") return client.updateQueue("q", { resultRetentionSeconds: 0 }, { force: true });
     await assert.rejects(report(1), { kind: "results_disabled" });
     return { toJSON };
   });

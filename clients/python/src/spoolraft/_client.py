@@ -363,9 +363,9 @@ class Client:
         *,
         filter: Mapping[str, Any] | None = None,
         filter_on: Literal["attributes", "payload"] | None = None,
-        sns_envelope: bool = False,
+        sns_envelope: bool | None = None,
         dead_letter_queue: str | None = None,
-        unordered: bool = False,
+        unordered: bool | None = None,
         remove_filter: bool = False,
         replace: bool = False,
         timeout: float | None = None,
@@ -380,9 +380,9 @@ class Client:
         fields = {
             "filter": dict(filter) if filter else None,
             "filterOn": filter_on,
-            "snsEnvelope": sns_envelope or None,
+            "snsEnvelope": sns_envelope,
             "deadLetterQueue": dead_letter_queue,
-            "unordered": unordered or None,
+            "unordered": unordered,
         }
         request = self._requests.subscribe(topic, queue, without_none(fields), remove_filter=remove_filter or replace)
         return self._call(losing_only_if(replace, request), _end(timeout))
@@ -409,8 +409,8 @@ class Client:
         queue: str | None = None,
         topic: str | None = None,
         missed: Literal["latest", "all", "skip"] | None = None,
-        delay: float = 0,
-        priority: int = 0,
+        delay: float | None = None,
+        priority: int | None = None,
         attributes: Mapping[str, str] | None = None,
         group: str | None = None,
         tenant: str | None = None,
@@ -430,8 +430,13 @@ class Client:
         check_time("end_at", end_at)
         period = {"startAt": format_optional_time(start_at), "endAt": format_optional_time(end_at)}
         timing = {"cron": cron, "timeZone": time_zone, "everySeconds": every and int(every), "missed": missed}
-        message = Message(payload, delay=delay, priority=priority, attributes=attributes, group=group, tenant=tenant)
-        request = self._requests.put_schedule(name, {**timing, **period, "queue": queue, "topic": topic}, message)
+        message = Message(
+            payload, delay=delay or 0, priority=priority or 0, attributes=attributes, group=group, tenant=tenant
+        )
+        explicit = {"delaySeconds": delay, "priority": priority, "attributes": attributes}
+        given = {field: value for field, value in explicit.items() if not value}  # A message omits empty values.
+        fields = {**timing, **period, **given, "queue": queue, "topic": topic}
+        request = self._requests.put_schedule(name, fields, message)
         return self._call(losing_only_if(replace, request), _end(timeout))
 
     @blocking

@@ -267,7 +267,7 @@ class OutboxTest(SenderTest):
     @configured(MAX_PAYLOAD=2 << 20)
     def test_rows_that_cannot_be_sent_hold_up_no_other(self) -> None:
         backend.create_queues()
-        self.spool.client.update_queue("mail", dedupWindowSeconds=0)
+        self.spool.client.update_queue("mail", dedupWindowSeconds=0, force=True)
         with crash_after_commit(), transaction.atomic():
             bad = [echo.enqueue("x" * (1 << 20)), echo.enqueue(), echo.using(queue_name="mail").enqueue()]
             echo.enqueue("good")

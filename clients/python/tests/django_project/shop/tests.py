@@ -287,11 +287,11 @@ class BackendTest(SpoolTest):
         assert refreshed(result).status == "READY"
         forbidden = mock.patch.object(spoolraft.Client, "update_queue", side_effect=spoolraft.Refused("No.", 403))
         for seconds in 0, 60:
-            client.update_queue("default", resultRetentionSeconds=seconds)
+            client.update_queue("default", resultRetentionSeconds=seconds, force=True)
             with forbidden, self.assertRaisesRegex(CommandError, f"=2592000 on the queue default, which has {seconds}"):
                 self.work()
         backend.create_queues()
-        client.update_queue("default", dedupWindowSeconds=60)  # which forgets the task's key
+        client.update_queue("default", dedupWindowSeconds=60, force=True)  # which forgets the task's key
         self.drain()
         with configured(KEEP_RESULTS=timedelta(seconds=1)):
             backend.create_queues()

@@ -96,7 +96,8 @@ func messageBatch(path string, messages []Message) batch {
 				sort, encode = batchImports, (*Message).appendWithProvenance
 			}
 			body := appendBatch(nil, sort, items, func(b []byte, i int) []byte { return encode(&messages[i], b) })
-			return batchCall(path, maps.Clone(q), body)
+			refusesLosses := slices.ContainsFunc(items, func(i int) bool { return messages[i].RefuseLosses })
+			return batchCall(path, maps.Clone(q), body).losingOnlyIf(!refusesLosses)
 		},
 	}
 }

@@ -83,6 +83,9 @@ type Message struct {
 	Delay  time.Duration // how long the message stays invisible, rounded up to whole seconds
 	Handle bool          // whether to request a handle, which is a token for inspecting or cancelling the message
 
+	// RefuseLosses makes a batch fail with [WouldLose] if its messages have groups and can reach a queue that coalesces.
+	RefuseLosses bool
+
 	// Attributes are up to 32 named strings that are delivered with the payload. They count toward the
 	// payload's size limit. [Client.AckAndSend] accepts at most 32 KiB of attributes, measured as JSON.
 	Attributes map[string]string

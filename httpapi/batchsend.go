@@ -25,6 +25,9 @@ func sendBatch(c *request) *problem {
 	if p := c.completeItems(items); p != nil {
 		return p
 	}
+	if p := c.refuseLosses(func() (lossesJSON, *problem) { return c.lossesOfSends(items), nil }); p != nil {
+		return p
+	}
 	call, p := c.readCall(len(items))
 	if p != nil {
 		return p

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/explain"
+	"github.com/spoolraft/spoolraft/httpapi/schedule"
 	"github.com/spoolraft/spoolraft/internal/filter"
 	"github.com/spoolraft/spoolraft/internal/loss"
 )
@@ -140,6 +141,19 @@ func (c *request) storedHarms(names []string) (harms []harm) {
 	}
 	slices.SortStableFunc(harms, func(a, b harm) int { return cmp.Or(cmp.Compare(a.Cause, b.Cause), cmp.Compare(a.queue, b.queue)) })
 	return slices.CompactFunc(harms, func(a, b harm) bool { return a.Cause == b.Cause && a.queue == b.queue })
+}
+
+// checkScheduleIsReadable refuses a payload that a filter of the schedule's topic would drop at every tick.
+func (c *request) checkScheduleIsReadable(d *schedule.Definition) *problem {
+	if d.Topic == "" {
+		return nil
+	}
+	for _, s := range subscriptionsIn(c.readLocal(fsm.Query{Kind: fsm.QueryTopic, Topic: d.Topic})) {
+		if d.IsUnreadableFor(s.Subscription) {
+			return problemUnreadablePayload(s.Queue, "The schedule was not stored")
+		}
+	}
+	return nil
 }
 
 func (c *request) coalesces(queue string) bool {

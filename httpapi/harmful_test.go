@@ -43,6 +43,13 @@ func TestHarmfulSettingsAreRefused(t *testing.T) {
 	}
 }
 
+func TestAScheduleThatAFilterCannotReadIsRefused(t *testing.T) {
+	s, _ := newCoalescingServer(t)
+	wantStatus(t, do(s, "PUT", eventsTopic+"/subscriptions/orders", `{"filterOn":"payload","filter":{"n":[1]}}`), 201)
+	wantProblem(t, do(s, "PUT", spoolURL+"/schedules/s", `{"cron":"@yearly","topic":"events","payload":"text"}`), 400, "unreadable_payload")
+	wantStatus(t, do(s, "PUT", spoolURL+"/schedules/s", `{"cron":"@yearly","topic":"events","payload":"{}"}`), 201)
+}
+
 func TestStoredHarmfulSettingsStayAndAreTroubles(t *testing.T) {
 	s, b := newCoalescingServer(t)
 	const never = `{"$tenant":["a b"]}`

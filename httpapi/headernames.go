@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -44,6 +45,8 @@ var requestHeaders = map[string]headerSet{
 
 var requestHeaderNames = nearmiss.Names(slices.Sorted(maps.Keys(requestHeaders))...)
 
+var prefixNames = nearmiss.Names("Spooler", "Spoolraft")
+
 // has reports whether an operation with this set accepts a header, whose name is in canonical form.
 func (takes headerSet) has(name string) bool {
 	needs, isOurs := requestHeaders[name]
@@ -75,7 +78,13 @@ func (c *request) isMeantForUs(name string) bool {
 		return meant != headerIdempotencyKey || c.op.headers.has(meant) // Gateways add that standard header to any request.
 	}
 	isDelivery := c.maxBodyBytes > 0 // A channel may read a header that its owner has named after the product.
-	return strings.HasPrefix(name, reservedPrefix) || strings.HasPrefix(name, "Spoolraft-") && !isDelivery
+	return strings.HasPrefix(name, reservedPrefix) || beginsLikeOurs(name) && !isDelivery
+}
+
+func beginsLikeOurs(name string) bool {
+	name = strings.TrimPrefix(name, "X-")
+	first := name[:max(0, strings.IndexAny(name, "-_"))]
+	return nearmiss.Meant(first, prefixNames) != ""
 }
 
 func meantHeader(name string) string {
@@ -88,7 +97,8 @@ func (takes headerSet) likely(unknown string) (names []string) {
 	if meant := meantHeader(unknown); meant != "" {
 		names = []string{meant}
 	} else {
-		word := strings.Split(unknown, "-")[1]
+		_, rest, _ := strings.Cut(strings.ReplaceAll(strings.TrimPrefix(unknown, "X-"), "_", "-"), "-")
+		word, _, _ := strings.Cut(http.CanonicalHeaderKey(rest), "-")
 		for _, name := range requestHeaderNames {
 			if slices.Contains(strings.Split(name.Text, "-"), word) {
 				names = append(names, name.Text)

@@ -47,6 +47,9 @@ func TestAHeaderWithAnotherWordGetsItsRelatives(t *testing.T) {
 		"Spoolraft-Dedup-Key":     "Spooler-Dedup-Hash or Spooler-Dedup-String.",
 		"Spooler-Delay":           "Spooler-Delay-Seconds.",
 		"Spooler-Idempotency-Key": "Idempotency-Key.",
+		"X-Spooler-Delay":         "Spooler-Delay-Seconds.",
+		"Spoolraft_Dedup_Key":     "Spooler-Dedup-Hash or Spooler-Dedup-String.",
+		"Spolraft-Dedup-String":   "Spooler-Dedup-Hash or Spooler-Dedup-String.",
 		"Spoolraft-Lease":         "correct its name.",
 	} {
 		if got := wantProblem(t, do(s, "POST", testQueue+"/send", "", typed, "1"), 400, "unknown_header"); !strings.HasSuffix(got.Message, want) {

@@ -168,9 +168,8 @@ func TestUnknownHeaders(t *testing.T) {
 			}
 		}
 	}
-	// Headers that only resemble Spooler headers are ignored. A name that begins with "Spooler_" is rejected
-	// only if it is a known header spelled with underscores.
-	wantStatus(t, do(newTestServer(t, &fakeBroker{}), "POST", testQueue+"/send", "", "X-Spooler-Foo", "1", "Spooler_Foo", "1", "Spoolerfoo", "1"), 201)
+	// A header whose first word is not our prefix is ignored.
+	wantStatus(t, do(newTestServer(t, &fakeBroker{}), "POST", testQueue+"/send", "", "My-Spooler-Foo", "1", "Spoolerfoo", "1"), 201)
 	// Header names are case-insensitive.
 	b := &fakeBroker{}
 	do(newTestServer(t, b), "POST", testQueue+"/send", "", "sPOOLER-dedup-STRING", "k")

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/channel"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/batch"
 	"github.com/spoolraft/spoolraft/internal/loss"
 )
 
@@ -116,6 +117,20 @@ func (c *request) lossesOfJob(job *fsm.JobOrder) (lossesJSON, *problem) {
 		}
 	}
 	return lossesJSON{Update: loss.OfMove(targets)}, nil
+}
+
+// lossesOfSends returns the losses of messages with groups that can reach queues that coalesce.
+func (c *request) lossesOfSends(items []batch.Send) lossesJSON {
+	if !slices.ContainsFunc(items, func(s batch.Send) bool { return s.Envelope.Group() != "" }) {
+		return lossesJSON{}
+	}
+	targets := []string{c.queue}
+	if c.topic != "" {
+		for _, s := range subscriptionsIn(c.readLocal(fsm.Query{Kind: fsm.QueryTopic, Topic: c.topic})) {
+			targets = append(targets, s.Queue)
+		}
+	}
+	return lossesJSON{Update: loss.OfMove(slices.DeleteFunc(targets, func(queue string) bool { return !c.coalesces(queue) }))}
 }
 
 // LossSettings returns what decides the losses of a queue in a spool with the given maximum retention.

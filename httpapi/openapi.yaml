@@ -105,7 +105,7 @@ x-errors:
     - { status: 409, kind: spool_not_empty, description: "The spool has queues or topics, or a channel delivers into it. With `mode=force`, it may not be suspended yet." }
     - { status: 412, kind: queue_replaced, details: [uid], description: "The request's `uid` or `asOf` belongs to a deleted queue. The details have the current uid." }
   Topics:
-    - { status: 400, kind: unreadable_payload, details: [queue], description: "The filter for this queue needs to read the payload, which is not a JSON object. The deduplication key stays free." }
+    - { status: 400, kind: unreadable_payload, details: [queue], description: "The filter for this queue needs to read the payload of a publish or a schedule, which is not a JSON object. The deduplication key stays free." }
     - { status: 403, kind: topic_limit, details: [max], description: "The cluster has 10,000 topics." }
     - { status: 403, kind: subscription_limit, details: [max], description: "The topic has 100 subscriptions." }
     - { status: 404, kind: topic_not_found, details: [topic], description: "The topic does not exist." }
@@ -1870,6 +1870,7 @@ paths:
         "403": { $ref: "#/components/responses/Forbidden" }
         "404": { $ref: "#/components/responses/NotFound" }
         "408": { $ref: "#/components/responses/SlowBody" }
+        "409": { $ref: "#/components/responses/Conflict" }
         "413": { $ref: "#/components/responses/TooLarge" }
         "500": { $ref: "#/components/responses/Unconfirmed" }
         "503": { $ref: "#/components/responses/Unavailable" }
@@ -2405,6 +2406,7 @@ paths:
         "403": { $ref: "#/components/responses/Forbidden" }
         "404": { $ref: "#/components/responses/NotFound" }
         "408": { $ref: "#/components/responses/SlowBody" }
+        "409": { $ref: "#/components/responses/Conflict" }
         "413": { $ref: "#/components/responses/TooLarge" }
         "500": { $ref: "#/components/responses/Unconfirmed" }
         "503": { $ref: "#/components/responses/Unavailable" }
@@ -5071,7 +5073,7 @@ components:
 
   responses:
     BadRequest:
-      description: The request is invalid. The kind is `invalid_token`, `dedup_disabled`, `unknown_header` or absent.
+      description: The request is invalid. The kind is `invalid_token`, `dedup_disabled`, `unknown_header`, `unreadable_payload` or absent.
       headers:
         X-Request-Id: { $ref: "#/components/headers/RequestId" }
         Spooler-Leader: { $ref: "#/components/headers/Leader" }

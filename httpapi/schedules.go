@@ -118,6 +118,9 @@ func putSchedule(c *request) *problem {
 	if p := c.checkSize(&input.Send{Payload: string(d.Payload), Envelope: envelope}); p != nil {
 		return p
 	}
+	if p := c.checkScheduleIsReadable(&d); p != nil {
+		return p
+	}
 	if p := c.checkOmissionsOfSchedule(&d); p != nil {
 		return p
 	}

@@ -32,9 +32,7 @@ func problemOfTopic(r *fsm.Result, topic string) *problem {
 	case fsm.CodeDedupDisabled:
 		return problemTopicDedupDisabled
 	case fsm.CodeUnreadablePayload:
-		return &problem{status: 400, kind: "unreadable_payload", details: map[string]any{"queue": r.Queue.Name},
-			message: "The filter for the queue " + r.Queue.Name + " examines the payload, which is not a valid JSON object. Nothing was published, and any deduplication key is still free. " +
-				"Look for NaN, a trailing comma or JSON that was encoded twice, and publish the corrected message."}
+		return problemUnreadablePayload(r.Queue.Name, "Nothing was published, and no deduplication key was used up")
 	case fsm.CodeTopicReplaced:
 		return &problem{status: 412, kind: "topic_replaced", details: map[string]any{"uid": r.Topic.UID},
 			message: "The topic that the uid refers to was deleted, and a new topic now has its name. Nothing was changed."}
@@ -70,4 +68,11 @@ func problemPublishOverQuota(quota fsm.QuotaKind, limit uint64) *problem {
 	}
 	p.message = fmt.Sprintf("The publish would exceed the spool's quota of %d %s, so no copy was stored. %s, and then retry.", limit, quotaName(quota), advice)
 	return p
+}
+
+// problemUnreadablePayload takes the outcome as a sentence without its full stop.
+func problemUnreadablePayload(queue, outcome string) *problem {
+	return &problem{status: 400, kind: "unreadable_payload", details: map[string]any{"queue": queue},
+		message: "The filter for the queue " + queue + " examines the payload, which is not a valid JSON object. " + outcome + ". " +
+			"Look for NaN, a trailing comma, a byte order mark or JSON that was encoded twice, and correct the payload."}
 }

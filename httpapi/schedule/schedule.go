@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/filter"
 )
 
 // Every message of a schedule has these attributes.
@@ -50,6 +51,14 @@ type Definition struct {
 	Tenant       string            `json:"tenant,omitempty"`
 	DelaySeconds uint32            `json:"delaySeconds,omitempty"`
 	Priority     uint8             `json:"priority,omitempty"`
+}
+
+// IsUnreadableFor reports whether the filter of a subscription needs to read the payload, and cannot.
+func (d *Definition) IsUnreadableFor(s fsm.Subscription) bool {
+	message := filter.NewMessage(nil, string(d.Payload))
+	message.Tenant = d.Tenant
+	f, err := filter.Parse(s.Filter, filter.ScopeOf(s.FilterOnPayload))
+	return err == nil && f.CannotRead(message)
 }
 
 // Envelope returns the attributes, group and tenant of a tick's message.

@@ -6,15 +6,17 @@ import (
 	"slices"
 
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/queuefile"
+	"github.com/spoolraft/spoolraft/fsm"
 )
 
 type planner struct {
 	Plan
-	spool      *Spool
-	declared   map[Object]bool
-	coalescing map[string]bool // the queues whose files make them coalesce
-	prune      bool
-	mistakes   []error
+	spool       *Spool
+	declared    map[Object]bool
+	coalescing  map[string]bool            // the queues whose files make them coalesce
+	subscribers map[string]fsm.Subscribers // those in the files, by topic
+	prune       bool
+	mistakes    []error
 }
 
 // NewPlan returns the steps that make a spool match the files, or else every mistake that prevents that.
@@ -29,7 +31,7 @@ func NewPlan(files []queuefile.File, spool *Spool, prune bool) (*Plan, []error) 
 func planFiles(files []queuefile.File, spool *Spool, prune bool) *planner {
 	p := &planner{
 		Plan:  Plan{Spool: spool.Name, Steps: []Step{}, WithoutFile: []Object{}, Warnings: []string{}},
-		spool: spool, declared: map[Object]bool{}, coalescing: map[string]bool{}, prune: prune,
+		spool: spool, declared: map[Object]bool{}, coalescing: map[string]bool{}, subscribers: map[string]fsm.Subscribers{}, prune: prune,
 	}
 	byKind := map[string][]*queuefile.File{}
 	for _, f := range files {

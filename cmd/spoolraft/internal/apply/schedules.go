@@ -74,7 +74,18 @@ func (p *planner) putSchedule(f *queuefile.File, twins []client.Schedule) {
 	case !isStored && !p.spool.MaySend:
 		p.reject(f, "", "the API key cannot store this schedule: use one that also has the scope send")
 	}
+	if len(step.Changes) > 0 {
+		p.checkIsReadable(f)
+	}
 	p.put(exists, step)
+}
+
+func (p *planner) checkIsReadable(f *queuefile.File) {
+	for _, s := range p.subscribers[f.Schedule.Topic] {
+		if f.Schedule.IsUnreadableFor(s.Subscription) {
+			p.reject(f, "payload", "the filter for the queue %s examines the payload: make that a JSON object", s.Queue)
+		}
+	}
 }
 
 // warnOfRenaming names a schedule without a file that a new one may be meant to replace, although they differ.

@@ -25,6 +25,7 @@ func (p *planner) planTopics(files []*queuefile.File) {
 		p.reject(f, "", "a cluster can have at most %d topics: delete others first", fsm.MaxTopics)
 	}
 	for _, f := range files {
+		p.subscribers[f.Name] = f.Topic.Subscriptions
 		want := topicOf(f)
 		if t, exists := p.spool.topics[f.Name]; exists {
 			p.planSubscriptions(f, t.Subscriptions) // A new requireMatch may rely on them.

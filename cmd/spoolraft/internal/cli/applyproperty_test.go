@@ -89,8 +89,12 @@ func generateFiles(r *rand.Rand) queueFiles {
 		files[fmt.Sprint("q", i, ".topic")], targets = text, append(targets, fmt.Sprint("topic: q", i))
 	}
 	for job := range r.IntN(3) { // A job has one of two names, and its delay identifies it.
-		files[fmt.Sprint(oneOf("a", "b"), job, ".schedule")] = fmt.Sprintf("cron: 0 0 29 2 *\ndelaySeconds: %d\n%s\n", job, oneOf(targets...)) +
-			maybe("timeZone: Asia/Tokyo") + maybe("missed: all") + maybe("payload: <é>", "payloadBase64: /w==", "payload: ''") +
+		target, payload := oneOf(targets...), maybe("payload: <é>", "payloadBase64: /w==", "payload: ''")
+		if mayBeFiltered := strings.HasPrefix(target, "topic"); mayBeFiltered {
+			payload = "payload: '{}'\n"
+		}
+		files[fmt.Sprint(oneOf("a", "b"), job, ".schedule")] = fmt.Sprintf("cron: 0 0 29 2 *\ndelaySeconds: %d\n%s\n", job, target) +
+			maybe("timeZone: Asia/Tokyo") + maybe("missed: all") + payload +
 			maybe("attributes: {a: b}", "attributes: {}") + maybe("group: g", "priority: 3") + maybe("tenant: t")
 	}
 	return files

@@ -70,8 +70,9 @@ func addAwkwardObjects(t *testing.T, r *rand.Rand, api *client.Client) {
 	filter, _ := json.Marshal(map[string][]any{"a" + text(): {text(), number, nil, true}, oneOf("<<", "null", "007"): {text()}})
 	must(api.Subscribe(t.Context(), name, name, client.SubscribeOptions{Filter: filter, FilterOn: "payload"}))
 	must(api.Subscribe(t.Context(), name, "failing", client.SubscribeOptions{DeadLetterQueue: name}))
+	must(api.PutSchedule(t.Context(), "published", client.ScheduleSettings{Cron: "@yearly", Topic: name, Payload: []byte("{}")}))
 	must(api.PutSchedule(t.Context(), name, client.ScheduleSettings{
-		Cron: oneOf("* * 29 2 *", "@yearly"), Topic: name, Group: oneOf("", "null", "007"),
+		Cron: oneOf("* * 29 2 *", "@yearly"), Queue: name, Group: oneOf("", "null", "007"),
 		Payload: []byte(text() + oneOf("", "", "\xff")), Attributes: map[string]string{oneOf("null", "007", "a.b"): text()},
 	}))
 }

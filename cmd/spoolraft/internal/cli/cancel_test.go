@@ -10,7 +10,7 @@ func TestCancelAGroup(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
 	s.ok("queue create q")
-	s.exits(exit.Done, "", "running\nsecond\nthird\n", "send q --lines --group a")
+	s.exits(exit.Done, "", "running\nsecond\nthird\n", "send q --lines --group a --force")
 	s.ok("send q other --group b")
 	s.lease("q")
 	if listed := s.messages("peek q --all --group b"); len(listed) != 1 {
@@ -34,7 +34,7 @@ func TestCoalescingIsShown(t *testing.T) {
 	s.exits(exit.Refused, "dead", "", "queue create q --coalesce throttle")
 	s.exits(exit.Done, "warning: ", "", "queue create q --coalesce throttle --dead-letter-queue dead") // It has no deduplication window.
 	s.exits(exit.Refused, "", "", "queue update q --coalesce debounce")
-	s.exits(exit.Done, "", "old\nnew\n", "send q --lines --group a")
+	s.exits(exit.Done, "", "old\nnew\n", "send q --lines --group a --force")
 	s.exits(exit.Done, "warning: ", "", "send q ungrouped")
 	s.holds("q", "new", "ungrouped")
 	s.prints("queue get q", "Coalesce throttle", "Replaced 1 Ungrouped 1")

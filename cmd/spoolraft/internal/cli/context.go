@@ -136,7 +136,7 @@ func contextSetCommand() *cobra.Command {
 					return exit.Usagef("--ca: %v", err)
 				}
 			}
-			return saveContext(args[0], given, replace)
+			return saveContext(c.ErrOrStderr(), args[0], given, replace)
 		},
 	}
 	f := c.Flags()
@@ -163,12 +163,16 @@ func readCA(stdin io.Reader, path string) (string, error) {
 	return string(ca), err
 }
 
-func saveContext(name string, given savedContext, replace bool) error {
+func saveContext(stderr io.Writer, name string, given savedContext, replace bool) error {
 	all, err := readContexts()
 	if err != nil {
 		return err
 	}
 	if was := all.Contexts[name]; !replace {
+		isOtherCluster := given.API != "" && !slices.ContainsFunc(splitAddresses(given.API), was.lists)
+		if isOtherCluster && was.Key != "" && given.Key == "" {
+			term.Notef(stderr, "the context keeps its API key, which commands will send to the new address; for another cluster, set it again with --key-file or --replace")
+		}
 		given = savedContext{API: cmp.Or(given.API, was.API), Key: cmp.Or(given.Key, was.Key), Spool: cmp.Or(given.Spool, was.Spool), CA: cmp.Or(given.CA, was.CA)}
 	}
 	if given.API == "" {

@@ -74,6 +74,7 @@ func TestContexts(t *testing.T) {
 	for _, tt := range []struct{ api, spool, marked string }{
 		{"", "", "test team-a " + testAPI},
 		{testAPI, "", "test team-a " + testAPI},
+		{strings.Replace(testAPI, "127.0.0.1", "LocalHost", 1), "", "test team-a " + testAPI},
 		{"", "inherited", "- inherited " + testAPI},
 		{productionAPI, "", "- default " + productionAPI},
 	} {
@@ -84,12 +85,15 @@ func TestContexts(t *testing.T) {
 			t.Errorf("%+v: the list is %s", tt, list)
 		}
 	}
+	if got := must("context set production --api " + testAPI); !strings.Contains(got.stderr, "keeps its API key") {
+		t.Errorf("a key went to a new address in silence: %+v", got)
+	}
 	for _, tt := range []struct {
 		flags string
 		want  savedContext
 	}{
 		{"--key rotated", savedContext{API: testAPI, Key: "rotated", Spool: "team-a"}},
-		{"--spool b --api " + productionAPI, savedContext{API: productionAPI, Key: "rotated", Spool: "b"}},
+		{"--spool b --api " + testAPI + "," + productionAPI, savedContext{API: testAPI + "," + productionAPI, Key: "rotated", Spool: "b"}},
 		{"--replace --api " + testAPI, savedContext{API: testAPI}},
 	} {
 		must("context set test " + tt.flags)

@@ -45,3 +45,25 @@ func TestAnOversizedFileIsRefused(t *testing.T) {
 		s.exits(code, "larger than the limit", "", line, path)
 	}
 }
+
+func TestAnImportThatReplacesMessagesNeedsForce(t *testing.T) {
+	t.Parallel()
+	s := newShell(t)
+	s.ok("queue create dead")
+	s.ok("queue create q --coalesce throttle --dead-letter-queue dead --dedup-window 1h")
+	s.ok("topic create t")
+	s.ok("topic subscribe t q")
+	for _, line := range []string{"send q --lines --group g", "publish t --lines --group g"} {
+		s.exits(exit.Refused, "coalesce (q). Nothing was changed. To accept that, add --force", "one\ntwo\n", line)
+	}
+	s.exits(exit.Refused, "add --force", `{"items":[{"payload":"one","group":"g"}]}`, "send q --batch")
+	s.holds("q")
+	s.exits(exit.Done, "", "plain\n", "send q --lines")
+	s.exits(exit.Done, "", "one\ntwo\n", "send q --lines --group g --force")
+	s.holds("q", "plain", "two")
+}
+
+func TestANearMissOfTheWebhookSecretStopsTheWorker(t *testing.T) {
+	t.Setenv("SPOOLRAFT_WEBHOOK_SECRET", "whsec_c2VjcmV0")
+	newShell(t).exits(exit.Usage, "rename it to SPOOLER_WEBHOOK_SECRET", "", "work q --url "+newServer(t, &fake{t: t}))
+}

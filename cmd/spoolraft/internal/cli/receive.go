@@ -109,7 +109,7 @@ interrupted, and waits for a cluster that is unreachable.
 		}
 		r.queue, r.stdout, r.stderr, r.first, r.patient = args[0], c.OutOrStdout(), c.ErrOrStderr(), api, api
 		r.toFile = term.IsFile(r.stdout)
-		if r.ack && term.IsPipe(r.stdout) {
+		if r.ack && (term.IsPipe(r.stdout) || term.IsSocket(r.stdout)) {
 			r.pipe, _ = r.stdout.(*os.File)
 		}
 		if !r.follow {

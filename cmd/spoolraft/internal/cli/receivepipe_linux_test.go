@@ -4,6 +4,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/spoolraft/spoolraft/client"
@@ -11,13 +12,20 @@ import (
 	"github.com/spoolraft/spoolraft/test/support/await"
 )
 
+func socketPair() (r, w *os.File, err error) {
+	ends, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
+	return os.NewFile(uintptr(ends[0]), "reader"), os.NewFile(uintptr(ends[1]), "writer"), err
+}
+
 func TestRecvAcksOnlyWhatHasLeftItsPipe(t *testing.T) {
 	t.Parallel()
-	for _, flags := range []string{"--count 9", "--follow", "--count 9 --per-group 9"} {
+	for flags, open := range map[string]func() (r, w *os.File, err error){
+		"--count 9": os.Pipe, "--follow": os.Pipe, "--count 9 --per-group 9": os.Pipe, "--count 8": socketPair,
+	} {
 		s := newShell(t)
 		s.ok("queue create q --lease-timeout 2s")
 		s.exits(exit.Done, "", "one\ntwo\nsix\n", "send q --lines --group g")
-		reader, writer, err := os.Pipe()
+		reader, writer, err := open()
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -139,7 +139,14 @@ func discardCommand() *cobra.Command {
   spoolraft discard --handle "$HANDLE"`,
 	}
 	c.Flags().StringVar(&s.handle, "handle", "", "delete the message that has this handle, even if it was never delivered")
-	s.byHandle = func(c *cobra.Command, api *client.Client) error { return api.Cancel(c.Context(), s.handle) }
+	var question confirmation
+	question.add(c, &s.remote, "with --handle, "+usageOfQuestion)
+	s.byHandle = func(c *cobra.Command, api *client.Client) error {
+		if err := question.confirm("this discards the message"); err != nil {
+			return err
+		}
+		return api.Cancel(c.Context(), s.handle)
+	}
 	return s.command(client.OpDiscard, c, nil)
 }
 

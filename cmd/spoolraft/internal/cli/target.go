@@ -86,7 +86,10 @@ func (r *remote) savedSettings() (savedContext, error) {
 }
 
 func (s savedContext) lists(address string) bool {
-	bare := func(address string) string { return strings.TrimSuffix(strings.TrimRight(address, "/"), "/v1") }
+	bare := func(address string) string {
+		address = strings.Replace(strings.ToLower(address), "//localhost:", "//127.0.0.1:", 1)
+		return strings.TrimSuffix(strings.TrimRight(address, "/"), "/v1")
+	}
 	return s.API != "" && slices.ContainsFunc(splitAddresses(s.API), func(known string) bool { return bare(known) == bare(address) })
 }
 

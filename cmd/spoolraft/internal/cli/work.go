@@ -14,6 +14,7 @@ import (
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/push"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/worker"
+	"github.com/spoolraft/spoolraft/internal/nearmiss"
 )
 
 type workFlags struct {
@@ -176,6 +177,9 @@ func (w *workFlags) newService(c *cobra.Command, args []string) (service *push.S
 	}
 	if c.Flags().Changed("timeout") {
 		config.Timeout = time.Duration(w.commandLimit)
+	}
+	if _, err := nearmiss.Getenv(push.SecretVariable); err != nil {
+		return nil, exit.UsageError{Text: err.Error()}
 	}
 	if secrets, set := os.LookupEnv(push.SecretVariable); set {
 		if config.Keys, err = push.ParseSecrets(secrets); err != nil {

@@ -19,6 +19,7 @@ type Flags struct {
 	lines, batch, raw    bool
 	keepTimes, dropTimes bool
 	dropProvenance       bool
+	force                bool
 
 	RepeatsTimeouts bool // whether the user has left the limits on retries at their defaults; see [importer.sendOrRepeat]
 }
@@ -36,6 +37,7 @@ func (m *Flags) Add(f *pflag.FlagSet) {
 	f.BoolVar(&m.keepTimes, "keep-times", false, "with --batch, keep the backoffs of exported messages too, and not only the times of those that were sent for later")
 	f.BoolVar(&m.dropTimes, "drop-times", false, "with --batch, make exported messages visible at once, even those that were sent for later")
 	f.BoolVar(&m.dropProvenance, "drop-provenance", false, "with --batch, import exported messages without their topics, SNS notifications and SQS fields")
+	f.BoolVar(&m.force, "force", false, "with --lines or --batch, go ahead even if a queue coalesces, so that messages replace each other")
 	f.BoolVar(&m.raw, "raw", false, "with --lines, send each non-empty line byte for byte, without decoding it as text")
 }
 
@@ -53,7 +55,9 @@ func (m Flags) Check(args []string, template client.Message, asJSON bool) error 
 		return exit.Usagef("--drop-provenance requires --batch")
 	case m.dropTimes && m.keepTimes:
 		return exit.Usagef("use --keep-times or --drop-times, not both")
-	case !m.lines && !m.batch:
+	case m.force && !m.Many():
+		return exit.Usagef("--force requires --lines or --batch")
+	case !m.Many():
 		return nil
 	case m.lines && m.batch:
 		return exit.Usagef("use --lines or --batch, not both")
@@ -150,6 +154,9 @@ func (im *importer) send(ctx context.Context, entries []entry) (unsent []entry, 
 }
 
 func (im *importer) sendBatch(ctx context.Context, messages []client.Message) ([]client.Result, error) {
+	for i := range messages {
+		messages[i].RefuseLosses = !im.force
+	}
 	if im.to.IsTopic {
 		return im.api.PublishBatch(ctx, im.to.Name, messages)
 	}

@@ -31,6 +31,11 @@ var apiPhrases = strings.NewReplacer(
 	"The query parameter to ", "The node ",
 	"The query parameter id ", "The ID ",
 	"The query parameter queue ", "Each queue ",
+	"use your client's option force", "add --force",
+	`, "debounce" or null`, ` or "debounce"`,
+	", or null for none", "",
+	"The field provenance", "The provenance",
+	"priority of the item", "priority", "tenant of the item", "tenant", "group of the item", "group", "attributes of the item", "attributes",
 	"a deadLetterQueue", "--dead-letter-queue",
 )
 

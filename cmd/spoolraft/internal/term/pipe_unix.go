@@ -17,6 +17,8 @@ const (
 	longestPause = 20 * time.Millisecond
 )
 
+var errReaderLeft = errors.New("the reader closed the pipe before it had read the message")
+
 // AwaitRead waits until everything that was written to a pipe has been read. It fails if the reader leaves first.
 func AwaitRead(ctx context.Context, pipe *os.File) error {
 	fd := int(pipe.Fd())
@@ -29,7 +31,7 @@ func AwaitRead(ctx context.Context, pipe *os.File) error {
 		case err != nil || unread == 0:
 			return err
 		case events[0].Revents&(unix.POLLERR|unix.POLLHUP) != 0:
-			return errors.New("the reader closed the pipe before it had read the message")
+			return errReaderLeft
 		}
 		wait := unix.NsecToTimeval(pause.Nanoseconds())
 		_, _ = unix.Select(0, nil, nil, nil, &wait) // Go's own timers round a short pause up to a millisecond.

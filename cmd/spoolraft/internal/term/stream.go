@@ -25,6 +25,9 @@ func Width(f *os.File) int {
 // IsPipe reports whether a reader or writer is a pipe.
 func IsPipe(stream any) bool { return is(stream, os.ModeNamedPipe) }
 
+// IsSocket reports whether a writer is a socket, which Node.js and others give their children instead of a pipe.
+func IsSocket(w io.Writer) bool { return is(w, os.ModeSocket) }
+
 // IsFile reports whether w is a regular file.
 func IsFile(w io.Writer) bool { return is(w, 0) }
 

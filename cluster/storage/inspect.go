@@ -22,7 +22,7 @@ type Inspection struct {
 	Progress                      Progress // optional; the caller sets it to receive progress reports while snapshots, the log and payloads are read
 
 	dir       string
-	lock      *os.File // nil if the directory has no lock file
+	lock      *os.File // nil if the directory has no lock file, or a restore holds the lock
 	log       logReader
 	Snapshots []raft.SnapshotMeta // sorted by index
 	damages   []Damage
@@ -42,9 +42,17 @@ func (d Damage) String() string { return d.Path + ": " + d.What }
 
 // Inspect opens the data directory of a stopped node.
 func Inspect(dir string) (*Inspection, error) {
-	i := &Inspection{dir: dir}
-	err := i.open()
+	lock, err := lockToRead(dir)
 	if err != nil {
+		return nil, err
+	}
+	return inspect(dir, lock)
+}
+
+// inspect opens a directory that is already locked. It takes over the lock, if it is given one.
+func inspect(dir string, lock *os.File) (*Inspection, error) {
+	i := &Inspection{dir: dir, lock: lock}
+	if err := i.open(); err != nil {
 		i.Close()
 		return nil, err
 	}
@@ -52,9 +60,6 @@ func Inspect(dir string) (*Inspection, error) {
 }
 
 func (i *Inspection) open() (err error) {
-	if i.lock, err = lockToRead(i.dir); err != nil {
-		return err
-	}
 	if i.files, err = backlog.Left(filepath.Join(i.dir, BacklogDir)); err != nil {
 		return err
 	}

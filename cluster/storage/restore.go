@@ -67,6 +67,16 @@ func (r Restoration) RestoreFrom(ctx context.Context, load Loader) (clusterID, a
 	return clusterID, aside, nil
 }
 
+// InspectReplaced opens the data that the restore replaces, or returns nil if there is none. Only the loader of
+// [Restoration.RestoreFrom] may call it. The restore has then locked the directory and finished any interrupted
+// swap, so this is exactly the data that it moves aside.
+func (r Restoration) InspectReplaced() (*Inspection, error) {
+	if !holdsData(r.DataDir) {
+		return nil, nil
+	}
+	return inspect(r.DataDir, nil)
+}
+
 // IsIsolated reports whether dir holds a copy for a drill; see [Restoration.Isolated].
 func IsIsolated(dir string) bool {
 	id, err := readIdentity(dir)

@@ -135,3 +135,27 @@ func TestADrillLeavesTheNodesDataAlone(t *testing.T) {
 	_, err = startOn(t, dir)
 	noError(t, err)
 }
+
+// A restore that is repeated after a crash must see the data that the first one wrote, with its revocations.
+func TestARestoreInspectsTheDataOfAnInterruptedOne(t *testing.T) {
+	dir := t.TempDir()
+	restoreInto(t, dir, false)
+	building := filepath.Join(dir, buildingDir)
+	restoreInto(t, building, false)
+	want := clusterIn(t, building)
+	_, err := beginSwap(dir)
+	noError(t, err)
+	r := Restoration{NodeID: "a", DataDir: dir, Replace: true}
+	_, _, err = r.RestoreFrom(t.Context(), func(relieve func(*fsm.Machine) error) (*fsm.Machine, error) {
+		data, err := r.InspectReplaced()
+		noError(t, err)
+		defer data.Close()
+		m, _, err := data.Salvage(relieve)
+		noError(t, err)
+		if m.ClusterID() != want || len(data.Damages()) > 0 {
+			t.Errorf("found the cluster %s with the damage %v, want %s", m.ClusterID(), data.Damages(), want)
+		}
+		return m, nil
+	})
+	noError(t, err)
+}

@@ -24,6 +24,10 @@ const (
 // leaves other files alone, because they are the operator's. The JSON files belong to discovery and the mesh.
 var dataFiles = []string{votesFile, VotesMarkFile, walDir, BoltFile, MarkFile, SnapshotsDir, BacklogDir, "peers.json", "members.json"}
 
+func holdsData(dir string) bool {
+	return slices.ContainsFunc(dataFiles, func(name string) bool { return Exists(filepath.Join(dir, name)) })
+}
+
 // ErrUnfinished says that the new data of a restore, a recovery or a reset has not been moved into place yet.
 var ErrUnfinished = errors.New("the new data is complete and the old data is kept, but they were not moved into place. Fix the cause and start the node, which finishes the move")
 
@@ -35,7 +39,7 @@ func swapping(dir string) bool {
 // beginSwap commits dir to its new data. It returns where the old data will be, or "" if there is none.
 func beginSwap(dir string) (aside string, err error) {
 	progress := &Identity{Format: FirstFormat, Swapping: true}
-	if slices.ContainsFunc(dataFiles, func(name string) bool { return Exists(filepath.Join(dir, name)) }) {
+	if holdsData(dir) {
 		for at := time.Now().UTC(); aside == "" || Exists(aside); at = at.Add(time.Second) {
 			progress.Aside = asidePrefix + at.Format("20060102T150405Z")
 			aside = filepath.Join(dir, progress.Aside)

@@ -83,7 +83,10 @@ func TestBackupAndRestore(t *testing.T) {
 	}
 
 	dir := filepath.Join(t.TempDir(), "n1")
-	if r := runCLI(t, nil, "restore", file, "--node-id", "n1", "--data", dir); r.code != 0 ||
+	if r := runCLI(t, nil, "restore", file, "--node-id", "n1", "--data", dir); r.code != 1 || !strings.Contains(r.stderr, "  web-shop  send of") {
+		t.Errorf("restore without a choice about the keys: %+v", r)
+	}
+	if r := runCLI(t, nil, "restore", file, "--node-id", "n1", "--data", dir, "--with-keys"); r.code != 0 ||
 		!strings.Contains(r.stdout, "  web-shop  send of the spools default\n") || !strings.Contains(r.stdout, "spoolraft serve --node-id n1 --data "+dir) {
 		t.Fatalf("restore: %+v", r)
 	}
@@ -107,10 +110,14 @@ func TestBackupAndRestore(t *testing.T) {
 			t.Errorf("restore under a node that runs, %s: %+v", force, r)
 		}
 	}
+	if r := runCLI(t, restored, "key", "revoke", "web-shop"); r.code != 0 {
+		t.Errorf("revoke: %+v", r)
+	}
 	if code := m.proc.signal(syscall.SIGTERM); code != 0 {
 		t.Errorf("the node ended with code %d", code)
 	}
-	if r := runCLI(t, nil, "restore", file, "--node-id", "n1", "--data", dir, "--force"); r.code != 0 || !strings.Contains(r.stdout, "The previous contents of "+dir+" are now in ") {
+	if r := runCLI(t, nil, "restore", file, "--node-id", "n1", "--data", dir, "--force"); r.code != 0 ||
+		!strings.Contains(r.stdout, "stay revoked") || !strings.Contains(r.stdout, "The previous contents of "+dir+" are now in ") {
 		t.Errorf("restore with force: %+v", r)
 	}
 }
@@ -146,7 +153,7 @@ func TestDamagedBackups(t *testing.T) {
 	if r.code != 1 || !strings.Contains(r.stderr, "no space left") || left != "" {
 		t.Errorf("backup on a full disk: %+v, left %q", r, left)
 	}
-	r, left = onFullDisk(t, nil, filepath.Join(full, "b"), "restore", file, "--node-id", "n1", "--data", filepath.Join(full, "b", "n1"), "--log-store", "bolt")
+	r, left = onFullDisk(t, nil, filepath.Join(full, "b"), "restore", file, "--node-id", "n1", "--data", filepath.Join(full, "b", "n1"), "--log-store", "bolt", "--with-keys")
 	if r.code != 1 || !strings.Contains(r.stderr, "no space left") || left != "" {
 		t.Errorf("restore on a full disk: %+v, left %q", r, left)
 	}
@@ -253,7 +260,7 @@ func TestRestoreOnAFullDisk(t *testing.T) {
 	t.Parallel()
 	_, file := savedCluster(t)
 	m := newMember(t, "n1")
-	if r := runCLI(t, nil, "restore", file, "--node-id", m.id, "--data", m.data); r.code != 0 {
+	if r := runCLI(t, nil, "restore", file, "--node-id", m.id, "--data", m.data, "--with-keys"); r.code != 0 {
 		t.Fatalf("restore: %+v", r)
 	}
 	m.start()
@@ -262,7 +269,7 @@ func TestRestoreOnAFullDisk(t *testing.T) {
 	const script = `mount -t tmpfs -o size=64m tmpfs "$1" && cp -R --sparse=never "$2"/. "$1" || exit
 		cat /dev/zero > "$1/other"
 		export SPOOLRAFT_DATA=$1 SPOOLRAFT_NODE_ID=n1
-		! "$0" restore "$3" --force && "$0" cluster reset && ! "$0" cluster prune && "$0" cluster prune --force && "$0" restore "$3" --force`
+		! "$0" restore "$3" --force && "$0" cluster reset && ! "$0" cluster prune && "$0" cluster prune --force && "$0" restore "$3" --force --with-keys`
 	out, err := exec.CommandContext(t.Context(), testtool.Need(t, testtool.Unshare), "--user", "--map-root-user", "--mount",
 		"sh", "-c", script, binary, t.TempDir(), m.data, file).CombinedOutput()
 	for _, want := range []string{"prune --force --data", "the former cluster", "Restored from"} {

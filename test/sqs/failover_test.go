@@ -63,7 +63,7 @@ func TestAttemptsAndCredentialsSurviveARestore(t *testing.T) {
 	finish := s.startInvocations()
 	n.cli(t, adminKey, "backup", c.path("backup"))
 	n.Stop(t)
-	n.cli(t, adminKey, "restore", c.path("backup"), "--node-id", n.Name, "--data", c.path("restored"))
+	n.cli(t, adminKey, "restore", c.path("backup"), "--node-id", n.Name, "--data", c.path("restored"), "--with-keys")
 	n.Data = c.path("restored")
 	n.Start(t)
 	n.AwaitReady(t)

@@ -115,8 +115,8 @@ func sourceName(path string) string {
 
 func restoreCommand() *cobra.Command {
 	var (
-		to          storage.Restoration
-		withoutKeys bool
+		to     storage.Restoration
+		choice keyChoice
 	)
 	c := &cobra.Command{
 		Use:   "restore FILE|- [--node-id NAME] [--data DIR]",
@@ -133,7 +133,10 @@ The node serves only if it finds no other cluster at its --join addresses. Its c
 same Kafka groups, Redis keys and HTTP servers as the old cluster's, and the command lists them.
 For a drill, give --isolated, which makes a single node that reaches none of them.
 
-API keys revoked since the backup become valid again, unless you give --without-keys.
+API keys that the replaced data has revoked stay revoked. The backup's valid keys are restored
+if that data still has them, is intact, is from the same cluster and is not older than the backup.
+Otherwise, as with an empty directory, the command lists them and restores nothing until you
+give --with-keys or --without-keys.
 
 The command needs about as much free disk space as the backup's size.
 
@@ -141,13 +144,15 @@ To replace a cluster in place, stop all its nodes, restore with --force on one, 
 reset on the others, and start them all as before. The old data is kept in DIR/replaced-TIME,
 and no node starts on it. After a crash, run the command again.`,
 		Example: `  spoolraft restore cluster.backup --node-id n1 --data /var/lib/spoolraft
-  spoolraft backup - | spoolraft restore - --isolated --node-id drill --data drill`,
+  spoolraft backup - | spoolraft restore - --isolated --without-keys --node-id drill --data drill`,
 		Args: cobra.ExactArgs(1),
 	}
 	f := c.Flags()
 	f.StringVar(&to.NodeID, "node-id", "", "name of the first node (env SPOOLRAFT_NODE_ID; default: that of the installed systemd service)")
 	f.StringVar(&to.LogStore, "log-store", "", "Raft log store that the node will use: wal or bolt (env SPOOLRAFT_LOG_STORE; default: that of the replaced data, or wal)")
-	f.BoolVar(&withoutKeys, "without-keys", false, "do not restore the API keys stored in the cluster")
+	f.BoolVar(&choice.with, "with-keys", false, "restore the backup's valid API keys, even those that may have been revoked since")
+	f.BoolVar(&choice.without, "without-keys", false, "leave out all of the backup's valid API keys")
+	c.MarkFlagsMutuallyExclusive("with-keys", "without-keys")
 	f.BoolVarP(&to.Replace, "force", "f", false, "replace the old cluster, and move the directory's data aside")
 	f.BoolVar(&to.Isolated, "isolated", false, "make a copy for a drill, which contacts no other node and no outside system; needs --data")
 	return onData(c, func(c *cobra.Command, dir string) error {
@@ -171,15 +176,15 @@ and no node starts on it. After a crash, run the command again.`,
 			if err := checkRoom(dir, size); err != nil {
 				return nil, err
 			}
+			replaced := readReplacedKeys(c, to) // This comes first, so that the two states are never in memory together.
 			if m, s, err = readBackup(c, f.Arg(0), spill); err != nil {
 				return nil, err
 			}
-			keys := keysIn(m)
-			if withoutKeys {
-				leaveKeysOut(m, keys)
-				keys = nil
+			notesOnKeys, err := restoreKeys(c.ErrOrStderr(), m, replaced, choice, time.Now())
+			if err != nil {
+				return nil, err
 			}
-			notes = notesOn(m, time.Now()) + notesOnChannels(m, to.Isolated) + notesOnKeys(keys)
+			notes = notesOn(m, time.Now()) + notesOnChannels(m, to.Isolated) + notesOnKeys
 			return m, nil
 		})
 		if err != nil {

@@ -9,6 +9,8 @@ import (
 
 // These are the tools that tests use. Add each new tool to [All] as well.
 var (
+	Age            = Tool{Name: "age", Debian: "age"}
+	AgeKeygen      = Tool{Name: "age-keygen", Debian: "age"}
 	Cargo          = Tool{Name: "cargo", advice: "install Rust 1.100 or later, for example with: rustup default stable"}
 	Chromium       = Tool{Name: "chromium-headless-shell", Debian: "chromium-headless-shell", elsewhere: []string{"chromium", "chromium-browser", "google-chrome"}}
 	CNIPlugins     = Tool{Name: "host-local", Debian: "containernetworking-plugins", elsewhere: []string{"/usr/lib/cni/host-local"}}
@@ -78,7 +80,7 @@ var (
 
 // All lists every tool, so that scripts and manual pages can request one by name.
 var All = []Tool{
-	Cargo, Chromium, Curl, Dpkg, Java, JavaCompiler, Maven, Node, NPM, OpenSSL, Prometheus, Promtool, Redis, ShellCheck, SystemdAnalyze,
+	Age, AgeKeygen, Cargo, Chromium, Curl, Dpkg, Java, JavaCompiler, Maven, Node, NPM, OpenSSL, Prometheus, Promtool, Redis, ShellCheck, SystemdAnalyze,
 	CgroupV1, CNIPlugins, Containerd, CoreDNS, CurrentCompose, IP, IPTables, Kubelet, NFT,
 	Etcd, Helm, KubeAPIServer, KubeControllerManager, Kubectl, OpenTofu, RabbitMQ, Rclone, SeaweedFS,
 	HAProxy, MariaDB, MkfsBtrfs, MkfsExt4, MkfsXFS, Nginx, Python, PostgreSQL, Docker, DockerCompose, FUSE, Mount, Unshare,

@@ -62,6 +62,11 @@ func (n *Node) QueueSettings(spool, queue string) fsm.Settings {
 	return n.replica.QueueSettings(spool, queue)
 }
 
+// QueueName returns the name of the queue with a number from this node's own state, or "" if it has no such queue.
+func (n *Node) QueueName(spool string, number uint64) string {
+	return n.replica.QueueName(spool, number)
+}
+
 // Probe asks the leader about a receive without leasing anything. If the receive would fail or find nothing,
 // final is true, and the other results are those of the receive. Otherwise the caller must still run it.
 func (n *Node) Probe(ctx context.Context, receive fsm.Command) (r fsm.Result, final bool, err error) {

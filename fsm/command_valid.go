@@ -10,7 +10,7 @@ func (c *Command) valid() bool {
 		has&hasQueue != 0 && options&optTopic == 0 && !ValidName(c.Queue),
 		options&optTopic != 0 && (c.Queue != "" || !ValidTopicName(c.Topic) || !c.Route.Valid()),
 		has&hasTopic != 0 && !ValidTopicName(c.Topic),
-		has&hasTopicPatch != 0 && !c.TopicPatch.apply(TopicSettings{}).valid(),
+		has&hasTopicPatch != 0 && !c.TopicPatch.AppliedTo(TopicSettings{}).valid(),
 		has&hasSubscription != 0 && (!c.Subscription.validFor(c.Queue) || c.Metadata != nil && !validSubscriptionMetadata(c.Metadata.Text)),
 		has&hasDelay != 0 && c.DelaySeconds > MaxDelaySeconds,
 		has&hasPayload != 0 && c.sentBytes() > MaxPayloadBytes,

@@ -243,6 +243,9 @@ type Query struct {
 	Stage   Stage `json:",omitempty"` // 0: all
 	AfterMs int64 `json:",omitempty"` // the [Finished.KeptFromMs] of AfterMessage
 
+	// Reach, if set, leaves other queues and topics out of listings, sums, diagnoses and searches.
+	Reach *Reach `json:",omitempty"`
+
 	Permit Permit `json:",omitzero"` // see [Permits]
 
 	// Abandoned reports whether the caller has stopped waiting. If it returns true, the query ends early with

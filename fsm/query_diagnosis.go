@@ -94,7 +94,7 @@ func (m *Machine) diagnose(nowMs int64, query *Query, a *QueryResult) {
 	var most Holding
 	examine := func(name string) bool {
 		q, exists := m.peek(query.Spool, name, nowMs)
-		if !exists {
+		if !exists || !query.Reach.HasQueue(name) {
 			return false
 		}
 		a.Diagnosis.noteLargest(m.holdingOf(q), &most)

@@ -73,6 +73,7 @@ func (m *Machine) Read(nowMs int64, q Query) QueryResult {
 			a.Code = CodeInvalidCommand
 		}
 	}
+	q.Reach.trim(&a)
 	return a
 }
 
@@ -99,7 +100,10 @@ func (m *Machine) readQueues(nowMs int64, q *Query, a *QueryResult) {
 	sp, _ := m.spools.Get(q.Spool)
 	if q.Kind == QueryStats {
 		a.Sum.SampledAtMs, a.Sum.StartedAtMs = nowMs, nowMs
-		sp.queues.Scan(func(_ string, number uint64) bool {
+		sp.queues.Scan(func(name string, number uint64) bool {
+			if !q.Reach.HasQueue(name) {
+				return true
+			}
 			found, _ := m.queues.Get(number)
 			stats := found.stats(nowMs)
 			a.QueueCount++
@@ -112,7 +116,7 @@ func (m *Machine) readQueues(nowMs int64, q *Query, a *QueryResult) {
 		if q.abandoned() {
 			return false
 		}
-		if name <= q.After || !match.MatchString(name) {
+		if name <= q.After || !q.Reach.HasQueue(name) || !match.MatchString(name) {
 			return true
 		}
 		if a.More = q.fills(len(a.Queues), bytes); a.More {

@@ -120,6 +120,13 @@ func (m *Machine) setQuotas(sp *spool, quotas Quotas, suspended bool) {
 	}
 }
 
+// After returns the spool with the changes of an [OpUpdateSpool].
+func (s SpoolInfo) After(c *Command) SpoolInfo {
+	s.Quotas = c.changeOf(s.Quotas)
+	s.Suspended = c.suspends(s.Suspended)
+	return s
+}
+
 // changeOf returns quotas with the command's changes applied.
 func (c *Command) changeOf(quotas Quotas) Quotas {
 	if c.QuotaFields&FieldMaxMessages != 0 {

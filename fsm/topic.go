@@ -24,7 +24,8 @@ type TopicPatch struct {
 	RequireMatch       *bool
 }
 
-func (p *TopicPatch) apply(s TopicSettings) TopicSettings {
+// AppliedTo returns the settings with the values of the patch, which may be nil.
+func (p *TopicPatch) AppliedTo(s TopicSettings) TopicSettings {
 	if p != nil && p.DedupWindowSeconds != nil {
 		s.DedupWindowSeconds = *p.DedupWindowSeconds
 	}
@@ -119,7 +120,7 @@ func (q *queue) topicInfo() *TopicInfo {
 }
 
 func (m *Machine) createTopic(sp *spool, c *Command) Result {
-	settings := c.TopicPatch.apply(TopicSettings{DedupWindowSeconds: DefaultTopicWindowSeconds})
+	settings := c.TopicPatch.AppliedTo(TopicSettings{DedupWindowSeconds: DefaultTopicWindowSeconds})
 	if t, ok := m.peekTopic(sp.name, c.Topic); ok {
 		r := Result{Code: CodeTopicExists, Topic: t.topicInfo()}
 		if r.Topic.Settings == settings {
@@ -178,7 +179,7 @@ func (q *queue) updateTopic(c *Command) Result {
 	if c.Metadata != nil && c.Metadata.Revision != q.metadata.Revision {
 		return Result{Code: CodeVersionConflict, Version: q.metadata.Revision}
 	}
-	next := c.TopicPatch.apply(q.topicInfo().Settings)
+	next := c.TopicPatch.AppliedTo(q.topicInfo().Settings)
 	if next.DedupWindowSeconds != q.settings.DedupWindowSeconds {
 		q.clearKeys()
 	}

@@ -65,7 +65,7 @@ func (m *Machine) readTopics(nowMs int64, q *Query, a *QueryResult) {
 		if q.abandoned() {
 			return false
 		}
-		if name == q.After || !match.MatchString(name) {
+		if name == q.After || !q.Reach.HasTopic(name) || !match.MatchString(name) {
 			return true
 		}
 		t, _ := m.queues.Get(number)

@@ -84,6 +84,13 @@ func (r *Replica) QueueSettings(spool, queue string) fsm.Settings {
 	return r.m.QueueSettings(spool, queue)
 }
 
+// QueueName calls [fsm.Machine.QueueName].
+func (r *Replica) QueueName(spool string, number uint64) string {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.m.QueueName(spool, number)
+}
+
 // Receivable calls [fsm.Machine.Receivable] with the current time, which it also returns.
 func (r *Replica) Receivable(spool, queue string) (p fsm.Prospect, nowMs int64) {
 	r.mu.RLock()

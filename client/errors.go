@@ -105,6 +105,7 @@ const (
 	ConnectorNotFound Kind = "connector_not_found"
 	InvalidConfig     Kind = "invalid_config"
 	KeyLimit          Kind = "key_limit"
+	KeyNameTaken      Kind = "key_name_taken"
 	KeyNotFound       Kind = "key_not_found"
 	SQSKeysDisabled   Kind = "sqs_keys_disabled"
 

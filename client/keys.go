@@ -19,7 +19,18 @@ type Key struct {
 	Spools     []string  `json:"spools"` // the spools that the key may use; nil means all
 	CreatedAt  time.Time `json:"createdAt"`
 	LastUsedAt time.Time `json:"lastUsedAt"` // accurate to the hour; zero if the key was never used
+
+	// Queues and Topics limit the key to these names, and to those that begin with a prefix that is followed by *. A key
+	// with either list can use nothing else.
+	Queues []string `json:"queues,omitempty"`
+	Topics []string `json:"topics,omitempty"`
+
+	ExpiresAt time.Time `json:"expiresAt,omitzero"` // zero if the key never expires
+	Expiry    string    `json:"expiry,omitempty"`   // in a listing: "soon" if it is time to replace the key, or "past"
 }
+
+// IsLimited reports whether the key is limited to some queues and topics.
+func (k Key) IsLimited() bool { return k.Queues != nil || k.Topics != nil }
 
 // keyJSON is a [Key] as the API writes it, with the scopes peek and schedule in a separate field.
 type keyJSON struct {
@@ -47,18 +58,22 @@ func KeyID(key string) string {
 	return hex.EncodeToString(digest[:])
 }
 
-// PutKey registers the key with the id k.ID, or changes its name, scopes and spools.
+// PutKey registers the key with the id k.ID, or changes it. An existing key keeps its queues, topics and expiry
+// unless k has new ones.
 func (c *Client) PutKey(ctx context.Context, k Key) (Key, error) {
 	terms := struct {
-		Name   string   `json:"name"`
-		Scopes []string `json:"scopes"`
-		Spools []string `json:"spools,omitzero"` // An empty list must be sent, because an omitted list means all spools.
-	}{k.Name, k.Scopes, k.Spools}
+		Name      string    `json:"name"`
+		Scopes    []string  `json:"scopes"`
+		Spools    []string  `json:"spools,omitzero"` // An empty list must be sent, because an omitted list means all spools.
+		Queues    []string  `json:"queues,omitzero"`
+		Topics    []string  `json:"topics,omitzero"`
+		ExpiresAt time.Time `json:"expiresAt,omitzero"`
+	}{k.Name, k.Scopes, k.Spools, k.Queues, k.Topics, k.ExpiresAt}
 	stored, err := fetch[keyJSON](ctx, c, call{effect: once, method: http.MethodPut, path: keysPath + "/" + k.ID}.withJSON(terms))
 	return stored.merged(), err
 }
 
-// OwnKey returns the name, scopes and spools of the client's own key.
+// OwnKey returns the name and the permissions of the client's own key.
 func (c *Client) OwnKey(ctx context.Context) (Key, error) {
 	own, err := fetch[keyJSON](ctx, c, call{method: http.MethodGet, path: "/v1/key"})
 	return own.merged(), err

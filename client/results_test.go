@@ -337,7 +337,8 @@ func TestAWaitKeepsTheIDOfTheFirstStage(t *testing.T) {
 	s := newSpool(t, address, keepResults)
 	s.create("next", keepResults)
 	ref := s.submit(text("x"))
-	next, err := s.AckAndSend(t.Context(), s.receive("q").Lease, "next", text("y"))
+	first := s.receive("q")
+	next, err := s.AckAndSend(t.Context(), first.Lease, "next", text("y"))
 	must(t, err)
 	lease := s.receive("next").Lease
 	var requests atomic.Int32
@@ -349,7 +350,7 @@ func TestAWaitKeepsTheIDOfTheFirstStage(t *testing.T) {
 		}
 		node.ServeHTTP(w, r)
 	}).wantResult(ref, "done")
-	if status.ID != ref.ID || status.LastID != next.ID || status.Queue != "next" {
+	if status.ID != first.ID || status.LastID != next.ID || status.Queue != "next" {
 		t.Errorf("%+v", status)
 	}
 	status, err = s.CancelMessage(t.Context(), ref)

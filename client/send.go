@@ -165,7 +165,7 @@ type Sent struct {
 	// Copies is the number of queues that a publish reached, which may be 0. It is nil if the message was stored earlier.
 	Copies *int
 
-	// ResultToken lets an API key without the scope receive wait for this message. Only such a key gets one, and only
+	// ResultToken lets any API key with the scope send wait for this message, without a line in the audit log. It comes only
 	// from a queue that keeps results. [Sent.Ref] uses it.
 	ResultToken string `json:",omitempty"`
 }

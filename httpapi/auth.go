@@ -29,7 +29,7 @@ func (c *request) authorize(need Scope) *problem {
 func (c *request) authorizeKey(text string, need Scope) *problem {
 	digest := apikey.DigestOf(text)
 	c.keysSeen = c.s.keys.Sources()
-	k, p := c.s.findKey(digest)
+	k, p := c.findKey(digest)
 	if p != nil {
 		return p
 	}
@@ -89,7 +89,7 @@ func (c *request) rejectOwnChannel() *problem {
 // authorizeAgain repeats the checks for a request that has waited, because its API key may have
 // been revoked or restricted in the meantime.
 func (c *request) authorizeAgain() *problem {
-	k, p := c.s.findKey(c.digest)
+	k, p := c.findKey(c.digest)
 	if p != nil {
 		return p
 	}
@@ -97,9 +97,9 @@ func (c *request) authorizeAgain() *problem {
 	return c.permitAgain(k)
 }
 
-// authorizeAfterBody repeats the checks if any API key has changed while the body arrived.
+// authorizeAfterBody repeats the checks if any API key has changed while the body arrived, or the request's own has expired.
 func (c *request) authorizeAfterBody() *problem {
-	if c.key == nil || c.keysSeen == c.s.keys.Sources() {
+	if c.key == nil || c.keysSeen == c.s.keys.Sources() && !c.key.Expired() {
 		return nil
 	}
 	return c.authorizeAgain()
@@ -107,6 +107,9 @@ func (c *request) authorizeAfterBody() *problem {
 
 // permitAgain checks that a later version of the request's API key has everything that the request relies on.
 func (c *request) permitAgain(k *apikey.Key) *problem {
+	if isNarrower := !k.Reach.Covers(c.key.Reach); isNarrower { // The request may have reached other names than those of its path.
+		return problemLimitChanged
+	}
 	if p := c.permit(k, c.scopes); p != nil {
 		return p
 	}
@@ -124,23 +127,31 @@ func (c *request) permitAgain(k *apikey.Key) *problem {
 }
 
 // findKey returns the permissions of an API key.
-func (s *Server) findKey(digest apikey.Digest) (*apikey.Key, *problem) {
-	if s.anyKey {
+func (c *request) findKey(digest apikey.Digest) (*apikey.Key, *problem) {
+	if c.s.anyKey {
 		return anyKey, nil
 	}
-	k, err := s.keys.Find(digest)
+	k, err := c.s.keys.Find(digest)
+	if err == apikey.ErrUnknown {
+		c.digest = digest
+		c.refused = true
+	}
 	return k, problemOfKeys(err)
 }
 
-// authorizeSpool checks that the API key may use the spool in the path. A request that names no spool
-// requires a key that is valid for all spools. Creating, changing or deleting a spool requires such a key
+// authorizeSpool checks that the API key may use the spool in the path, and its queue and topic. A request that names no
+// spool requires a key that spans the cluster. Creating, changing or deleting a spool requires such a key
 // too, because a key that is restricted to a spool must not be able to raise that spool's quotas.
 func (c *request) authorizeSpool() *problem {
 	changesSpool := c.op.spools && c.op.method != http.MethodGet
-	if c.key.Spools == nil || (slices.Contains(c.key.Spools, c.spool) && !changesSpool) {
-		return nil
+	spansCluster := c.spool == "" || changesSpool
+	switch {
+	case c.key.Spools != nil && (spansCluster || !slices.Contains(c.key.Spools, c.spool)):
+		return problemForeignSpool
+	case c.key.Reach != nil && spansCluster:
+		return problemLimitedKey
 	}
-	return problemForeignSpool
+	return c.authorizeNames(c.queue, c.topic)
 }
 
 // bearer returns the API key in the Authorization header, which must appear exactly once.

@@ -66,6 +66,10 @@ func (c *request) addLeased(b *batchPlan, item int, lease string, invalid error)
 		b.reject(item, problemInvalidToken)
 		return nil
 	}
+	if p := c.authorizeToken(token); p != nil {
+		b.reject(item, p)
+		return nil
+	}
 	command := b.add(item)
 	command.Spool = c.spool
 	command.Token = token

@@ -37,6 +37,8 @@ type Broker interface {
 	ExpectsMessage(spool, queue string) bool
 	// QueueSettings returns the settings of a queue from this node's own state, or the zero value if it has no such queue.
 	QueueSettings(spool, queue string) fsm.Settings
+	// QueueName returns the name of the queue with a number from this node's own state, or "" if it has no such queue.
+	QueueName(spool string, number uint64) string
 	// Rules returns the log version that the cluster has adopted, according to this node's own state.
 	Rules() fsm.Version
 	// Probe asks the leader about a receive without leasing anything. If the receive would fail or find nothing,

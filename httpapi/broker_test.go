@@ -17,6 +17,7 @@ type soleNode struct{}
 func (soleNode) Leads() bool                                               { return true }
 func (soleNode) ConfirmPermit(context.Context) error                       { return nil }
 func (soleNode) Uninformed(context.Context) []string                       { return nil }
+func (soleNode) QueueName(string, uint64) string                           { return "" }
 func (soleNode) QueueSettings(_, _ string) fsm.Settings                    { return fsm.Settings{} }
 func (soleNode) Rules() fsm.Version                                        { return fsm.LastVersion }
 func (soleNode) ExpectsMessage(_, _ string) bool                           { return true }
@@ -214,6 +215,12 @@ func (b *localBroker) QueueSettings(spool, queue string) fsm.Settings {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.machine.QueueSettings(spool, queue)
+}
+
+func (b *localBroker) QueueName(spool string, number uint64) string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.machine.QueueName(spool, number)
 }
 
 func (b *localBroker) Rules() fsm.Version {

@@ -367,12 +367,13 @@ func TestConfiguringChannels(t *testing.T) {
 // TestPutThatCannotBeReadBack stores a channel, and makes the server's attempt to read it back fail. The
 // response must not claim that nothing was changed.
 func TestPutThatCannotBeReadBack(t *testing.T) {
-	stored := func(fsm.Command) (fsm.Result, error) { return fsm.Result{Version: 1}, nil }
-	for name, b := range map[string]*fakeBroker{
-		"no answer": {onDo: stored, err: fsm.ErrNotApplied},
-		"gone":      {onDo: stored, answer: fsm.QueryResult{Code: fsm.CodeDocumentNotFound}},
-	} {
+	for name, readErr := range map[string]error{"no answer": fsm.ErrNotApplied, "gone": nil} {
 		t.Run(name, func(t *testing.T) {
+			b := &fakeBroker{answer: fsm.QueryResult{Code: fsm.CodeDocumentNotFound}}
+			b.onDo = func(fsm.Command) (fsm.Result, error) {
+				b.err = readErr
+				return fsm.Result{Version: 1}, nil
+			}
 			s := newTestServer(t, b, func(c *Config) { c.Channels = fakeChannels{} })
 			wantProblem(t, do(s, "PUT", "/v1/connectors/store", `{"type":"cache","backend":"raft"}`), 500, "operation_unconfirmed")
 		})

@@ -130,7 +130,9 @@ func (c *request) readNode() *problem {
 func clusterOverview(c *request) *problem {
 	ctx, cancel := context.WithTimeout(context.Background(), brokerTimeout)
 	defer cancel()
-	c.respondJSON(http.StatusOK, c.s.cluster.Overview(ctx))
+	overview := c.s.cluster.Overview(ctx)
+	c.s.warnOfExpiringKeys(&overview)
+	c.respondJSON(http.StatusOK, overview)
 	return nil
 }
 

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"net/http"
+	"slices"
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/explain"
@@ -38,7 +39,8 @@ func listTroubles(c *request) *problem {
 	for _, e := range c.explainSpool(&result) {
 		out.Items = append(out.Items, troubleJSON{Explanation: e})
 	}
-	out.Items = append(out.Items, troublesOf(c.storedHarms(c.query.queues))...)
+	harms := slices.DeleteFunc(c.storedHarms(c.query.queues), func(h harm) bool { return !c.key.Reach.HasQueue(h.queue) })
+	out.Items = append(out.Items, troublesOf(harms)...)
 	for _, t := range result.Diagnosis.Troubles {
 		item := troubleJSON{Explanation: explain.Cause(&t.Findings[0]), QueueCount: t.QueueCount}
 		for _, f := range t.Findings {

@@ -45,7 +45,7 @@ func (p *problem) label() string {
 // effect, and what the client should do.
 var (
 	problemUnauthorized = &problem{status: 401, kind: "unauthenticated",
-		message: "The API key is missing or unknown. Nothing was changed. Send a valid API key in the header Authorization: Bearer KEY."}
+		message: "The API key is missing, unknown, revoked or expired. Nothing was changed. Send a valid API key in the header Authorization: Bearer KEY."}
 	problemBlocked = &problem{status: 403, kind: "account_blocked",
 		message: "This API key is blocked. Nothing was changed. Ask the server's administrator for another API key."}
 	problemForeignSpool = &problem{status: 403, outcome: "forbidden",

@@ -300,7 +300,7 @@ func TestActiveRequestKeepsItsConnection(t *testing.T) {
 	addr, _ := listen(t, s, func(h *http.Server) {
 		h.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == "/long" {
-				c := &request{s: s, r: r, op: &operation{}, start: time.Now()}
+				c := &request{s: s, r: r, op: &operation{}, start: time.Now(), key: anyKey}
 				c.digest = apikey.DigestOf("k")
 				s.clients.Claim(r, ownerOf(c.digest))
 				for range 2 {

@@ -33,6 +33,9 @@ func manageFaults(c *request) *problem {
 	if p := c.confirmKey(); p != nil {
 		return p
 	}
+	if c.key.Reach != nil { // A rule can match the requests for any queue.
+		return problemLimitedKey
+	}
 	call, _ := faultcall.Of(c.r)
 	w := c.ec.Response()
 	rule := call.Serve(w, c.key.Spools)

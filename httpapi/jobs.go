@@ -278,6 +278,9 @@ func putJob(c *request) *problem {
 	if p := c.permit(c.key, c.scopes); p != nil {
 		return p
 	}
+	if p := c.authorizeCommand(command); p != nil { // The losses of a move describe its destination.
+		return p
+	}
 	q, p := c.findQueue()
 	if p != nil {
 		return p

@@ -2,7 +2,9 @@ package httpapi
 
 import (
 	"net/http"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/apikey"
@@ -20,20 +22,35 @@ func scopesOf(s Scope) scopesJSON {
 	return scopesJSON{apikey.Names(s & AllScopes), apikey.Names(s & (ScopePeek | ScopeSchedule))}
 }
 
+// limitsJSON says where and for how long an API key works.
+type limitsJSON struct {
+	Spools    []string `json:"spools,omitempty"`
+	Queues    []string `json:"queues,omitzero"`
+	Topics    []string `json:"topics,omitzero"`
+	ExpiresAt string   `json:"expiresAt,omitempty"`
+}
+
 // keyJSON describes a stored API key. The server never knows the key itself.
 type keyJSON struct {
 	ID   string `json:"id"`
 	Name string `json:"name"`
 	scopesJSON
-	Spools     []string `json:"spools,omitempty"`
-	CreatedAt  string   `json:"createdAt"`
-	LastUsedAt string   `json:"lastUsedAt,omitempty"`
+	limitsJSON
+	Expiry     string `json:"expiry,omitempty"`
+	CreatedAt  string `json:"createdAt"`
+	LastUsedAt string `json:"lastUsedAt,omitempty"`
 }
 
 func keyOf(id string, d apikey.Document) keyJSON {
-	k := keyJSON{ID: id, Name: d.Name, scopesJSON: scopesOf(d.Scope()), Spools: d.Spools, CreatedAt: format.Time(d.CreatedAtMs)}
-	if d.LastUsedAtMs != 0 {
-		k.LastUsedAt = format.Time(d.LastUsedAtMs)
+	k := keyJSON{
+		ID: id, Name: d.Name, scopesJSON: scopesOf(d.Scope()), limitsJSON: limitsJSON{d.Spools, d.Queues, d.Topics, format.OptionalTime(d.ExpiresAtMs)},
+		CreatedAt: format.Time(d.CreatedAtMs), LastUsedAt: format.OptionalTime(d.LastUsedAtMs),
+	}
+	switch now := time.Now(); {
+	case d.ExpiresSoon(now):
+		k.Expiry = "soon"
+	case d.ExpiresAtMs != 0 && d.ExpiresAtMs <= now.UnixMilli():
+		k.Expiry = "past"
 	}
 	return k
 }
@@ -42,7 +59,7 @@ func keyOf(id string, d apikey.Document) keyJSON {
 type ownKeyJSON struct {
 	Name string `json:"name,omitempty"`
 	scopesJSON
-	Spools []string `json:"spools,omitempty"`
+	limitsJSON
 }
 
 // showKey reports the permissions of the request's own API key.
@@ -56,7 +73,11 @@ func showKey(c *request) *problem {
 	if c.key.Scopes&AllScopes == 0 { // The response must list at least one of them.
 		return problemScope(ScopeRead)
 	}
-	c.respondJSON(http.StatusOK, ownKeyJSON{c.key.Label, scopesOf(c.key.Scopes), c.key.Spools})
+	limits := limitsJSON{Spools: c.key.Spools, ExpiresAt: format.OptionalTime(c.key.ExpiresAtMs)}
+	if reach := c.key.Reach; reach != nil {
+		limits.Queues, limits.Topics = reach.Queues, reach.Topics
+	}
+	c.respondJSON(http.StatusOK, ownKeyJSON{c.key.Label, scopesOf(c.key.Scopes), limits})
 	return nil
 }
 
@@ -86,50 +107,60 @@ func listKeys(c *request) *problem {
 	return nil
 }
 
-// putKey creates a key or changes its permissions.
+// putKey creates a key or changes its permissions. With If-Match, it only changes a key that is not revoked.
 func putKey(c *request) *problem {
-	document, err := apikey.ParseRequest(c.payload)
+	wanted, err := apikey.ParseRequest(c.payload)
 	if err != nil {
 		return problemOfInput(err)
 	}
-	if c.r.Header.Get("If-Match") == "*" {
-		return c.updateKey(document)
-	}
-	command, created, err := c.s.keys.PutCommand(c.commandContext(), c.document, &document, c.start)
-	if err != nil {
-		return problemOfKeys(err)
-	}
-	if p := c.changeKey(command); p != nil {
-		return p
-	}
-	status := http.StatusOK
-	if created {
-		status = http.StatusCreated
-	} else {
-		c.awaitSpread()
-	}
-	c.respondJSON(status, keyOf(c.document, document))
-	return nil
-}
-
-// updateKey changes the permissions of a key only if it exists and is not revoked.
-func (c *request) updateKey(document apikey.Document) *problem {
 	for {
-		command, err := c.s.keys.UpdateCommand(c.commandContext(), c.document, &document)
+		change, err := c.s.keys.Plan(c.commandContext(), c.document, wanted, c.start)
 		if err != nil {
 			return problemOfKeys(err)
 		}
-		result, p := c.do(command)
-		if result.Code == fsm.CodeVersionConflict || result.Code == fsm.CodeDocumentNotFound {
-			continue // The key has changed since it was read.
+		if change.Creates() && c.r.Header.Get("If-Match") == "*" {
+			return problemKeyNotFound
 		}
-		if p != nil {
+		if p := c.checkKeyChange(change); p != nil {
 			return p
 		}
-		c.awaitSpread()
-		c.respondJSON(http.StatusOK, keyOf(c.document, document))
+		code, p := c.changeKey(change.Command)
+		switch {
+		case code == fsm.CodeVersionConflict || code == fsm.CodeDocumentNotFound: // The key has changed since it was read.
+			continue
+		case p != nil:
+			return p
+		case change.Creates():
+			c.respondJSON(http.StatusCreated, keyOf(c.document, change.Now))
+		default:
+			c.awaitSpread()
+			c.respondJSON(http.StatusOK, keyOf(c.document, change.Now))
+		}
 		return nil
 	}
+}
+
+// checkKeyChange catches mistakes in what a request adds to a key.
+func (c *request) checkKeyChange(change apikey.Change) *problem {
+	was, now := change.Was, change.Now
+	if isNew := now.ExpiresAtMs != was.ExpiresAtMs && now.ExpiresAtMs != 0; isNew && now.ExpiresAtMs <= c.start.UnixMilli() {
+		return badRequest("The field expiresAt is in the past")
+	}
+	for _, spool := range now.Spools {
+		if !slices.Contains(was.Spools, spool) && c.s.broker.SpoolState(spool) == fsm.CodeSpoolNotFound {
+			return &problem{status: 404, kind: "spool_not_found",
+				message: "The spool " + spool + " does not exist, so the API key was not stored. Check its name, or create the spool first."}
+		}
+	}
+	if now.Name == was.Name {
+		return nil
+	}
+	taken, err := c.s.keys.NameIsTaken(c.commandContext(), now.Name, c.document)
+	if err == nil && taken {
+		return &problem{status: 409, kind: "key_name_taken",
+			message: "Another API key is named " + now.Name + ", so this one was not stored. Choose another name, so that the audit log can tell them apart."}
+	}
+	return problemOfKeys(err)
 }
 
 func deleteKey(c *request) *problem {
@@ -137,7 +168,10 @@ func deleteKey(c *request) *problem {
 	if err != nil {
 		return problemOfKeys(err)
 	}
-	if p := c.changeKey(command); p != nil {
+	switch code, p := c.changeKey(command); {
+	case code == fsm.CodeDocumentNotFound:
+		return problemKeyNotFound
+	case p != nil:
 		return p
 	}
 	c.awaitSpread()
@@ -147,20 +181,17 @@ func deleteKey(c *request) *problem {
 
 // changeKey proposes a command that stores a key. Revoked keys stay stored and count toward the cluster's
 // limit of keys, so changeKey evicts revoked keys while the cluster is at that limit.
-func (c *request) changeKey(command *fsm.Command) *problem {
+func (c *request) changeKey(command *fsm.Command) (fsm.Code, *problem) {
 	result, p := c.do(command)
 	for result.Code == fsm.CodeDocumentLimit {
 		if found, err := c.s.keys.Evict(c.commandContext()); err != nil {
-			return problemOfKeys(err)
+			return result.Code, problemOfKeys(err)
 		} else if !found {
-			return problemKeyLimit(result.Max)
+			return result.Code, problemKeyLimit(result.Max)
 		}
 		result, p = c.do(command)
 	}
-	if result.Code == fsm.CodeDocumentNotFound {
-		return problemKeyNotFound
-	}
-	return p
+	return result.Code, p
 }
 
 type sqsCredentialJSON struct {

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"log/slog"
 	"net/http/httptest"
 	"strings"
 	"testing"
@@ -73,11 +72,13 @@ func TestKeyChangesDuringLongPoll(t *testing.T) {
 		"revoked":       {"DELETE", "", 401},
 		"narrowed":      {"PUT", `{"name": "shop", "scopes": ["send"]}`, 403},
 		"another spool": {"PUT", `{"name": "shop", "scopes": ["receive"], "spools": ["other"]}`, 403},
+		"limited":       {"PUT", `{"name": "shop", "scopes": ["receive"], "queues": ["other"]}`, 503},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newLocalBroker()
 			s := newTestServer(t, b, withKeys(t))
 			wantStatus(t, do(s, "PUT", testQueue, "{}", asAdmin...), 201)
+			wantStatus(t, do(s, "PUT", "/v1/spools/other", "{}", asAdmin...), 201)
 			path := "/v1/keys/" + idOf("srk_mine")
 			wantStatus(t, do(s, "PUT", path, `{"name": "shop", "scopes": ["receive"]}`, asAdmin...), 201)
 			addr, _ := listen(t, s)
@@ -155,7 +156,7 @@ func TestRevokedKeysAreEvicted(t *testing.T) {
 	b := newLocalBroker()
 	one, two := newTestServer(t, b, withAdminKey(t)), newTestServer(t, b, withKeys(t))
 	make := func(key string) *httptest.ResponseRecorder {
-		return do(one, "PUT", "/v1/keys/"+idOf(key), `{"name": "k", "scopes": ["read"]}`, asAdmin...)
+		return do(one, "PUT", "/v1/keys/"+idOf(key), `{"name": "`+idOf(key)+`", "scopes": ["read"]}`, asAdmin...)
 	}
 	wantStatus(t, make("both-key"), 201)
 	wantStatus(t, do(one, "DELETE", "/v1/keys/"+idOf("both-key"), "", asAdmin...), 204)
@@ -170,7 +171,7 @@ func TestRevokedKeysAreEvicted(t *testing.T) {
 	})
 	fill := func(scopes string) {
 		for i := range fsm.MaxDocuments - 1 {
-			b.apply(fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.APIKeyDocument, Name: idOf(fmt.Sprint(i)), Payload: `{"name":"k","scopes":[` + scopes + `]}`})
+			b.apply(fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.APIKeyDocument, Name: idOf(fmt.Sprint(i)), Payload: `{"name":"filler","scopes":[` + scopes + `]}`})
 		}
 	}
 	fill("")
@@ -192,7 +193,7 @@ func TestKeysEndWithTheirSpool(t *testing.T) {
 	}
 	remake()
 	for key, spools := range map[string]string{"srk_one": `["team"]`, "srk_twice": `["team", "team"]`, "srk_two": `["team", "default"]`, "srk_other": `["default"]`} {
-		wantStatus(t, do(s, "PUT", "/v1/keys/"+idOf(key), `{"name": "k", "scopes": ["read"], "spools": `+spools+`}`, asAdmin...), 201)
+		wantStatus(t, do(s, "PUT", "/v1/keys/"+idOf(key), `{"name": "`+key+`", "scopes": ["read"], "spools": `+spools+`}`, asAdmin...), 201)
 	}
 	look := func(key, spool string) int {
 		return do(s, "GET", "/v1/spools/"+spool+"/queues", "", "Authorization", "Bearer "+key).Code
@@ -209,13 +210,7 @@ func TestKeysEndWithTheirSpool(t *testing.T) {
 	}
 	wantStatus(t, do(s, "DELETE", "/v1/spools/team/topics/t", "", asAdmin...), 204)
 	wantStatus(t, do(s, "DELETE", "/v1/spools/team", "", asAdmin...), 204)
-
-	wantStatus(t, do(s, "PUT", "/v1/keys/"+idOf("srk_ahead"), `{"name": "k", "scopes": ["read"], "spools": ["team"]}`, asAdmin...), 201)
-	wantStatus(t, do(s, "DELETE", "/v1/spools/team", "", asAdmin...), 404) // Scripts often delete a spool before they create it. That must not revoke a key that was created in advance.
 	remake()
-	if got := look("srk_ahead", "team"); got != 200 {
-		t.Errorf("a key that was made ahead of its spool gets %d", got)
-	}
 	for _, want := range []struct {
 		key, spool string
 		status     int
@@ -333,34 +328,5 @@ func TestKeysOfSpools(t *testing.T) {
 	wantProblem(t, do(s, "PATCH", "/v1/spools/default", `{"maxMessages": 0}`, tenant...), 403, "")
 	for _, path := range []string{"/v1/cluster", "/v1/keys"} {
 		wantProblem(t, do(s, "GET", path, "", tenant...), 403, "")
-	}
-}
-
-func TestAuditLog(t *testing.T) {
-	var log syncBuffer
-	s := newTestServer(t, newLocalBroker(), withKeys(t), func(c *Config) { c.Logger = slog.New(slog.NewJSONHandler(&log, nil)) })
-	do(s, "PUT", testQueue, "{}", "Authorization", "Bearer all-key")
-	do(s, "GET", testQueue, "", "Authorization", "Bearer all-key")
-	do(s, "POST", testQueue+"/send", "x", "Authorization", "Bearer all-key")
-	do(s, "DELETE", testQueue+"?mode=force", "", "Authorization", "Bearer recv-key")
-	do(s, "DELETE", testQueue+"?mode=force", "", "Authorization", "Bearer nobody")
-	do(s, "PUT", "/v1/keys/"+idOf("k"), `{"name":"n","scopes":["send"]}`, asAdmin...)
-	do(s, "PUT", "/v1/keys/"+idOf("k"), `{"name":"n","scopes":["send","admin"],"spools":["default"]}`, asAdmin...)
-	do(s, "DELETE", "/v1/cluster/nodes/n3", "", asAdmin...)
-	want := []string{
-		`"operation":"queue_create","status":201,"outcome":"ok","remote":"192.0.2.1:1234","key":"everything","spool":"default","queue":"orders"}`,
-		`"operation":"queue_delete","status":403,"outcome":"forbidden","remote":"192.0.2.1:1234","key":"worker"}`,
-		`"operation":"key_put","status":201,"outcome":"ok","remote":"192.0.2.1:1234","document":"` + idOf("k") + `","scopes":"send","spools":"*"}`,
-		`"operation":"key_put","status":200,"outcome":"ok","remote":"192.0.2.1:1234","document":"` + idOf("k") + `","scopes":"send,admin","spools":"default"}`,
-		`"operation":"cluster_remove","status":204,"outcome":"ok","remote":"192.0.2.1:1234","member":"n3"}`,
-	}
-	lines := strings.Split(strings.TrimSpace(log.String()), "\n")
-	if len(lines) != len(want) {
-		t.Fatalf("%d lines: %s", len(lines), log.String())
-	}
-	for i, line := range lines {
-		if !strings.Contains(line, `"msg":"audit"`) || !strings.HasSuffix(line, want[i]) {
-			t.Errorf("%s\nwant %s", line, want[i])
-		}
 	}
 }

@@ -31,7 +31,8 @@ type Keys = apikey.File
 
 // ParseKeys reads a key file, which has one key on each line:
 //
-//	KEY [blocked] [scopes=send,receive,read,peek,schedule,admin,backup] [spools=NAME,...] [name=LABEL]
+//	KEY [blocked] [scopes=send,receive,read,peek,schedule,admin,backup] [spools=NAME,...]
+//	    [queues=PATTERN,...] [topics=PATTERN,...] [expires=TIME] [name=LABEL]
 func ParseKeys(text io.Reader) (*Keys, error) {
 	k := new(Keys)
 	if _, err := k.Reload(text); err != nil {

@@ -25,11 +25,23 @@ type logCounter struct {
 func (l *logCounter) count(kind string) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.advance()
+	l.events[kind]++
+	return l.events[kind]
+}
+
+// seen returns the number of events of a kind in the current logWindow.
+func (l *logCounter) seen(kind string) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.advance()
+	return l.events[kind]
+}
+
+func (l *logCounter) advance() {
 	if now := time.Now(); now.Sub(l.begun) >= logWindow {
 		l.begun, l.events = now, make(map[string]int)
 	}
-	l.events[kind]++
-	return l.events[kind]
 }
 
 // connectionLog receives the log lines of net/http, most of which are about a single connection. In each

@@ -148,7 +148,7 @@ func TestHiddenNamesKeepTheSeriesOfAlerts(t *testing.T) {
 	s := newTestServer(t, &fakeBroker{}, func(c *Config) { c.Metrics, c.Nameless = registry, true })
 	want := func(lines ...string) {
 		t.Helper()
-		s.metricsPlain.begun = time.Time{} // Reset the time of the last rendering, so that the next request does not wait for metricsInterval.
+		s.openMetrics.plain.begun = time.Time{} // Reset the time of the last rendering, so that the next request does not wait for metricsInterval.
 		page := do(s, "GET", "/metrics", "").Body.String()
 		for _, line := range lines {
 			if !strings.Contains(page, "\n"+line+"\n") || strings.Contains(page, "secret-") {

@@ -30,7 +30,9 @@ var (
 // nameless is a [prometheus.Gatherer] that hides the names that users have chosen. Series that
 // differ only in those names become one series.
 type nameless struct {
-	from prometheus.Gatherer
+	from        prometheus.Gatherer
+	labels      []string // the labels whose values are hidden
+	placeholder string
 
 	mu sync.Mutex
 	// A merged counter is the sum of the increases of the original series, so that it does not fall
@@ -40,7 +42,13 @@ type nameless struct {
 }
 
 func withoutNames(from prometheus.Gatherer) prometheus.Gatherer {
-	return &nameless{from: from, totals: make(map[string]float64)}
+	return &nameless{from: from, labels: nameLabels, placeholder: hiddenName, totals: make(map[string]float64)}
+}
+
+// withoutCustomers hides the names of schedules, which are often those of customers. An empty label is what the schedules
+// of a spool have anyway if they are too many.
+func withoutCustomers(from prometheus.Gatherer) prometheus.Gatherer {
+	return &nameless{from: from, labels: []string{"schedule"}, totals: make(map[string]float64)}
 }
 
 // Gather implements [prometheus.Gatherer].
@@ -50,12 +58,13 @@ func (n *nameless) Gather() ([]*dto.MetricFamily, error) {
 	families, err := n.from.Gather()
 	families = slices.DeleteFunc(families, func(f *dto.MetricFamily) bool {
 		mergeable := f.GetType() == dto.MetricType_GAUGE || f.GetType() == dto.MetricType_COUNTER
-		return hasLabel(f, partialLabels) && !slices.Contains(alertMetrics, f.GetName()) || hasLabel(f, nameLabels) && !mergeable
+		isPartial := hasLabel(f, partialLabels) && !slices.Contains(alertMetrics, f.GetName())
+		return hasLabel(f, n.labels) && (isPartial || !mergeable)
 	})
 	before := n.parts
 	n.parts = make(map[string]float64, len(before))
 	for _, f := range families {
-		if hasLabel(f, nameLabels) {
+		if hasLabel(f, n.labels) {
 			n.merge(f, before)
 		}
 	}
@@ -66,7 +75,7 @@ func hasLabel(f *dto.MetricFamily, names []string) bool {
 	return slices.ContainsFunc(f.GetMetric()[0].GetLabel(), func(l *dto.LabelPair) bool { return slices.Contains(names, l.GetName()) })
 }
 
-// merge replaces the values of the labels in nameLabels with hiddenName, in a family of gauges or
+// merge replaces the values of the hidden labels with the placeholder, in a family of gauges or
 // counters. It then combines the series whose labels have become equal. The "before" parameter holds the
 // values that the counters had in the previous Gather.
 func (n *nameless) merge(f *dto.MetricFamily, before map[string]float64) {
@@ -75,8 +84,8 @@ func (n *nameless) merge(f *dto.MetricFamily, before map[string]float64) {
 	for _, part := range parts {
 		labels := slices.Clone(part.Label) // The collector owns the original.
 		for i, l := range labels {
-			if slices.Contains(nameLabels, l.GetName()) {
-				labels[i] = &dto.LabelPair{Name: l.Name, Value: new(hiddenName)}
+			if slices.Contains(n.labels, l.GetName()) {
+				labels[i] = &dto.LabelPair{Name: l.Name, Value: &n.placeholder}
 			}
 		}
 		id := seriesID(f, labels)

@@ -9,6 +9,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/spoolraft/spoolraft/httpapi/internal/apikey"
 )
 
 const (
@@ -32,6 +34,13 @@ type metricsPage struct {
 	lock  chan struct{}
 	begun time.Time
 	page  *recordedResponse
+}
+
+// metricsPages holds the same metrics in both encodings.
+type metricsPages struct{ plain, compressed *metricsPage }
+
+func newMetricsPages(from prometheus.Gatherer) metricsPages {
+	return metricsPages{newMetricsPage(from, "identity"), newMetricsPage(from, "gzip")}
 }
 
 func newMetricsPage(from prometheus.Gatherer, encoding string) *metricsPage {
@@ -79,10 +88,32 @@ func (a *recordedResponse) Header() http.Header         { return a.header }
 func (a *recordedResponse) WriteHeader(status int)      { a.status = status }
 func (a *recordedResponse) Write(b []byte) (int, error) { return a.body.Write(b) }
 
+// maySeeSchedules reports whether a request for the metrics has a key that can list every schedule. It asks only this node,
+// because the metrics matter most without a leader. Any other key gets the open metrics, since a scraper may send a token
+// that is meant for a proxy.
+func (c *request) maySeeSchedules() bool {
+	text, hasKey := bearer(c.r.Header["Authorization"])
+	if !hasKey || c.s.anyKey {
+		return hasKey
+	}
+	c.digest = apikey.DigestOf(text)
+	k := c.s.keys.Known(c.digest)
+	c.refused = !k.Works()
+	if c.refused {
+		return false
+	}
+	c.key = k
+	return !k.Blocked && k.SpansCluster() && k.Scopes&(ScopeRead|ScopeAdmin) != 0
+}
+
 func serveMetrics(c *request) *problem {
-	page := c.s.metricsPlain
+	pages := c.s.openMetrics
+	if c.maySeeSchedules() {
+		pages = c.s.fullMetrics
+	}
+	page := pages.plain
 	if strings.Contains(c.r.Header.Get("Accept-Encoding"), "gzip") {
-		page = c.s.metricsCompressed
+		page = pages.compressed
 	}
 	response, err := page.since(c.r.Context(), c.start)
 	if err != nil {

@@ -119,7 +119,7 @@ func TestDestructiveRequestsAreAudited(t *testing.T) {
 	wantStatus(t, do(s, "DELETE", testQueue+"/jobs/purge", ""), 204)
 	const from = `,"outcome":"ok","remote":"192.0.2.1:1234","spool":"default",`
 	want := []string{
-		`"discard","status":204` + from + `"messageId":"1-2"}`,
+		`"discard","status":204` + from + `"queue":"orders","messageId":"1-2"}`,
 		`"job_put","status":201` + from + `"queue":"orders","document":"purge","action":"discard","state":"all"}`,
 		`"job_put","status":201` + from + `"queue":"orders","document":"park","action":"move","state":"failed","to":"dead"}`,
 		`"job_stop","status":204` + from + `"queue":"orders","document":"purge"}`,

@@ -118,6 +118,7 @@ x-errors:
     - { status: 404, kind: schedule_not_found, description: "The spool has no such schedule." }
   Cluster and API keys:
     - { status: 403, kind: key_limit, details: [max], description: "The cluster stores 1,000 API keys." }
+    - { status: 409, kind: key_name_taken, description: "Another API key has this name." }
     - { status: 404, kind: key_not_found, description: "The cluster stores no API key with this id. The key may be in a key file." }
     - { status: 404, kind: sqs_keys_disabled, description: "The node was started without `--sqs-keys`." }
     - { status: 404, kind: node_not_found, details: [node], description: "The cluster has no such node or instance." }
@@ -3205,7 +3206,8 @@ paths:
       summary: Create an API key or change its permissions.
       description: |
         Requires the scope `admin` and access to all spools. The id is the SHA-256 digest of a random key that the client generates, so the
-        request is safe to retry. With `If-Match: *`, a missing or revoked key gets 404.
+        request is safe to retry. With `If-Match: *`, a missing or revoked key gets 404. An existing key keeps its
+        `queues`, `topics` and `expiresAt` if the body omits them, and `null` removes them.
       parameters:
         - name: key
           in: path
@@ -3235,6 +3237,7 @@ paths:
         "403": { $ref: "#/components/responses/KeyLimit" }
         "404": { $ref: "#/components/responses/KeyNotFound" }
         "408": { $ref: "#/components/responses/SlowBody" }
+        "409": { $ref: "#/components/responses/KeyNameTaken" }
         "413": { $ref: "#/components/responses/TooLarge" }
         "500": { $ref: "#/components/responses/Unconfirmed" }
         "503": { $ref: "#/components/responses/Unavailable" }
@@ -3334,6 +3337,7 @@ paths:
       operationId: metrics
       tags: [server]
       summary: Get metrics in the Prometheus text format.
+      description: They name schedules only for an API key with the scope `read` or `admin` that may use all spools and queues.
       security: []
       responses:
         "200":
@@ -3663,7 +3667,7 @@ components:
       description: The length limit of a result or a progress report. It is absent if the queue keeps no results.
       schema: { type: integer }
     ResultToken:
-      description: The proof of this send, with which an API key without the scopes `receive` and `peek` can wait for the message or cancel it. Only such a key gets one, from a queue that keeps results.
+      description: The proof of this send, with which an API key without the scopes `receive` and `peek` can wait for the message or cancel it. Only a queue that keeps results issues one.
       schema: { type: string }
     AloneMs:
       description: |
@@ -4938,6 +4942,8 @@ components:
     KeyScopes: { type: array, minItems: 1, items: { type: string, enum: [send, receive, read, admin] } }
     KeyExtraScopes: { type: array, items: { type: string }, description: "The scopes that `scopes` cannot list, which are `peek` and `schedule`." }
     KeySpools: { type: array, minItems: 1, maxItems: 100, items: { $ref: "#/components/schemas/Name" }, description: The spools that the API key may use. Absent if it may use all. }
+    KeyPatterns: { type: [array, "null"], maxItems: 100, items: { type: string }, description: "Names, and prefixes that end in `*`. A key with `queues` or `topics` can use no other queue or topic." }
+    KeyExpiresAt: { type: [string, "null"], format: date-time, description: When the API key stops working. Absent if it never does. }
     Key:
       type: object
       required: [id, name, scopes, createdAt]
@@ -4948,8 +4954,12 @@ components:
         scopes: { $ref: "#/components/schemas/KeyScopes" }
         extraScopes: { $ref: "#/components/schemas/KeyExtraScopes" }
         spools: { $ref: "#/components/schemas/KeySpools" }
+        queues: { $ref: "#/components/schemas/KeyPatterns" }
+        topics: { $ref: "#/components/schemas/KeyPatterns" }
+        expiresAt: { $ref: "#/components/schemas/KeyExpiresAt" }
         createdAt: { type: string, format: date-time }
         lastUsedAt: { type: string, format: date-time, description: Accurate to the hour. Absent if the API key has never been used. }
+        expiry: { type: string, description: "`soon` if it is time to replace the API key, and `past` if it has expired." }
     NodeName:
       type: string
       minLength: 1
@@ -5040,6 +5050,9 @@ components:
         scopes: { $ref: "#/components/schemas/KeyScopes" }
         extraScopes: { $ref: "#/components/schemas/KeyExtraScopes" }
         spools: { $ref: "#/components/schemas/KeySpools" }
+        queues: { $ref: "#/components/schemas/KeyPatterns" }
+        topics: { $ref: "#/components/schemas/KeyPatterns" }
+        expiresAt: { $ref: "#/components/schemas/KeyExpiresAt" }
     KeyList:
       type: object
       additionalProperties: true
@@ -5054,6 +5067,9 @@ components:
         name: { $ref: "#/components/schemas/KeyName" }
         scopes: { type: array, minItems: 1, items: { type: string, enum: [send, receive, read, admin, peek, schedule] }, description: "`peek` and `schedule` need another scope beside them." }
         spools: { $ref: "#/components/schemas/KeySpools" }
+        queues: { $ref: "#/components/schemas/KeyPatterns" }
+        topics: { $ref: "#/components/schemas/KeyPatterns" }
+        expiresAt: { $ref: "#/components/schemas/KeyExpiresAt" }
     Health:
       type: object
       additionalProperties: true
@@ -5227,7 +5243,7 @@ components:
           schema: { $ref: "#/components/schemas/ApiError" }
           example: {"kind": "spool_exists", "message": "The spool already exists, and its quotas were not changed. Use PATCH to change them."}
     KeyNotFound:
-      description: The kind is `key_not_found`. It is absent if the server does not support this request.
+      description: The kind is `key_not_found` or `spool_not_found`. It is absent if the server does not support this request.
       headers:
         X-Request-Id: { $ref: "#/components/headers/RequestId" }
         Spooler-Leader: { $ref: "#/components/headers/Leader" }
@@ -5235,6 +5251,14 @@ components:
         application/json:
           schema: { $ref: "#/components/schemas/ApiError" }
           example: {"kind": "key_not_found", "message": "The cluster has no API key with this id. Nothing was changed. GET /v1/keys lists the stored keys. To revoke a key that is in a key file, edit that file."}
+    KeyNameTaken:
+      description: The kind is `key_name_taken`.
+      headers:
+        X-Request-Id: { $ref: "#/components/headers/RequestId" }
+        Spooler-Leader: { $ref: "#/components/headers/Leader" }
+      content:
+        application/json:
+          schema: { $ref: "#/components/schemas/ApiError" }
     SqsKeysDisabled:
       description: The kind is `sqs_keys_disabled`. It is absent if the server does not support this request.
       headers:

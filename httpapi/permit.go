@@ -40,6 +40,7 @@ func (h *keyHolder) Renew(ctx context.Context) error {
 	k, err := c.s.keys.FindCurrent(ctx, c.digest)
 	switch {
 	case err == apikey.ErrUnknown:
+		c.refused = true
 		c.withdrawn = problemUnauthorized
 	case err != nil:
 		return err

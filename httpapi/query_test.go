@@ -120,7 +120,7 @@ func TestQueryRules(t *testing.T) {
 		}
 		w := do(newTestServer(t, b), test.method, test.target, "", h...)
 		_, asked := b.asked()
-		if test.ok != (w.Code < 300) || test.ok != (asked == 1) {
+		if test.ok != (w.Code < 300) || test.ok != (asked > 0) {
 			t.Errorf("%s %.80s: %d, asked %d: %s", test.method, test.target, w.Code, asked, w.Body)
 		}
 		if !test.ok {

@@ -45,6 +45,9 @@ type request struct {
 	keysSeen  apikey.Sources // what this node knew when it looked for the key
 	withdrawn *problem       // set if the leader has found that the key no longer permits the request
 
+	authorizedQueue uint64 // the number of the last queue that [request.authorizeToken] has accepted
+	auditTrail
+
 	spanDeferred bool // see [request.startSpan]
 	failedItems  int  // counted only if the request is traced
 	settlements  int  // in the body of a receive
@@ -165,6 +168,9 @@ func (c *request) readInput() *problem {
 		return p
 	}
 	if p := c.readQuery(); p != nil {
+		return p
+	}
+	if p := c.authorizeInput(); p != nil {
 		return p
 	}
 	if p := c.readBody(); p != nil {
@@ -303,6 +309,9 @@ func (c *request) loadSealer() bool {
 
 // do proposes a command, and returns a problem if it failed or was rejected.
 func (c *request) do(command *fsm.Command) (fsm.Result, *problem) {
+	if p := c.review(command); p != nil {
+		return fsm.Result{}, p
+	}
 	result, err := c.s.broker.Do(c.commandContext(), command)
 	if err != nil {
 		return result, problemOfError(err)
@@ -350,6 +359,7 @@ func (c *request) read(q fsm.Query) (fsm.QueryResult, *problem) {
 		parent = c.r.Context()
 	}
 	q.Spool = c.spool
+	q.Reach = c.key.Reach
 	if p := c.reserveResult(q); p != nil {
 		return fsm.QueryResult{}, p
 	}

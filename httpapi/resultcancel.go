@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/format"
 )
 
 // cancelMessage discards the last stage of a message by its handle. The handle is stale if the message has changed
@@ -13,11 +14,10 @@ func cancelMessage(c *request) *problem {
 	if !c.loadSealer() {
 		return problemNoState
 	}
-	ref, p := c.refOf(c.query.reference, c.requireReceiveScope)
-	if p != nil {
+	all := []awaited{c.awaitedOf(c.query.reference, c.requireReceiveScope)}
+	if p := all[0].problem; p != nil {
 		return p
 	}
-	all := []awaited{newAwaited(ref, nil)}
 	s := &all[0].status
 	for began := time.Now(); time.Since(began) < brokerTimeout; {
 		if p := c.findLastStage(all); p != nil {
@@ -53,6 +53,7 @@ func (c *request) respondEnded(s *fsm.Status) *problem {
 			return problemResultUnreadable
 		}
 		out.setOutput(s)
+		c.disclosed = []string{format.ID(s.ID)}
 	}
 	c.respondJSON(http.StatusOK, out)
 	return nil
@@ -66,8 +67,10 @@ func (c *request) findLastStage(one []awaited) *problem {
 	a := &one[0]
 	statuses, leave := c.s.broker.Watch(c.spool, []fsm.Ref{a.ref}, func() {})
 	leave()
-	a.update(statuses[0])
+	c.update(a, statuses[0])
 	switch s := &a.status; {
+	case a.problem != nil:
+		return a.problem
 	case s.Code == fsm.CodeMessageNotFound:
 		return problemMessageNotFound
 	case s.Code == fsm.CodeResultsDisabled && s.Stage == fsm.StageGone:

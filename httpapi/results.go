@@ -49,20 +49,17 @@ func (c *request) queueKeepsResults() (bool, *problem) {
 	return result.Queues[0].Settings.ResultRetentionSeconds > 0, nil
 }
 
-// needsResultTokens reports whether the request's key can read the results of its sends only with result tokens.
-func (c *request) needsResultTokens() bool { return c.key.Scopes&ScopeReceive == 0 && c.topic == "" }
-
-// prepareSendTokens loads the sealer if the response to a send may carry a token. A node that has none yet still
+// prepareSendTokens loads the sealer, because the response to a send may carry a token. A node that has none yet still
 // forwards the sends that need none.
 func (c *request) prepareSendTokens() *problem {
-	if mayNeedSealer := c.query.handle || c.needsResultTokens(); !mayNeedSealer {
-		return nil
-	}
+	readsResultsByID := c.key.Scopes&ScopeReceive != 0
 	switch loaded := c.loadSealer(); {
 	case loaded:
 		return nil
 	case c.query.handle:
 		return problemNoState
+	case readsResultsByID || c.topic != "":
+		return nil
 	}
 	keeps, p := c.queueKeepsResults()
 	if keeps {
@@ -71,10 +68,10 @@ func (c *request) prepareSendTokens() *problem {
 	return p
 }
 
-// resultTokenFor returns the result token of a stored send, or "" if its sender gets none. Only the result knows whether
+// resultTokenFor returns the result token of a stored send, or "" if it has none. Only the result knows whether
 // the queue keeps results, because this node's state may be out of date.
 func (c *request) resultTokenFor(r *fsm.Result) string {
-	if !r.Keeps || !c.hasSealer || !c.needsResultTokens() {
+	if !r.Keeps || !c.hasSealer || c.topic != "" {
 		return ""
 	}
 	return c.resultToken(r.ID)
@@ -84,28 +81,28 @@ func (c *request) resultToken(id fsm.MessageID) string {
 	return c.sealer.Seal(fsm.Token{Sort: fsm.ResultToken, Queue: id.Queue, Message: id.Message})
 }
 
-// nextRef returns what the next wait for a message should name. A key that may read every result gets no token,
-// because that would let it cancel a message that it has not sent.
-func (c *request) nextRef(id fsm.MessageID) string {
-	if c.key.Scopes&(ScopePeek|ScopeReceive) != 0 {
-		return format.ID(id)
+// nextRef returns what the next wait for a message should name. A token leads only to another token, because it would
+// let a key cancel a message that it has not sent.
+func (c *request) nextRef(a *awaited) string {
+	if a.isOwn {
+		return c.resultToken(a.ref.ID)
 	}
-	return c.resultToken(id)
+	return format.ID(a.ref.ID)
 }
 
-// refOf parses an id, a stable id or a result token. Only a token proves anything, so the others must pass authorize.
-func (c *request) refOf(text string, authorize func() *problem) (fsm.Ref, *problem) {
+// awaitedOf parses an id, a stable id or a result token. Only a token proves anything, so the others must pass authorize.
+func (c *request) awaitedOf(text string, authorize func() *problem) awaited {
 	if id, ok := parseID(text); ok {
-		return fsm.Ref{ID: id}, authorize()
+		return newAwaited(fsm.Ref{ID: id}, authorize())
 	}
 	if id, ok := sqs.ParseMessageID(text); ok {
-		return fsm.Ref{ID: fsm.MessageID(id), Stable: true}, authorize()
+		return newAwaited(fsm.Ref{ID: fsm.MessageID(id), Stable: true}, authorize())
 	}
 	token, err := c.sealer.Open(fsm.ResultToken, text)
 	if err != nil {
-		return fsm.Ref{}, badRequest("The id must be that of a message, its stable id, or a result token of this cluster")
+		return newAwaited(fsm.Ref{}, badRequest("The id must be that of a message, its stable id, or a result token of this cluster"))
 	}
-	return fsm.Ref{ID: fsm.MessageID{Queue: token.Queue, Message: token.Message}}, nil
+	return ownAwaited(fsm.MessageID{Queue: token.Queue, Message: token.Message})
 }
 
 func (c *request) requireReceiveScope() *problem {

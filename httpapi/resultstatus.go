@@ -126,11 +126,19 @@ func (c *request) statusesOf(all []awaited) ([]statusJSON, *problem) {
 	for _, i := range withOutputs {
 		if s := &all[i].status; c.s.broker.LoadOutput(s) == nil {
 			out[i].setOutput(s)
+			c.noteOutput(&all[i])
 		} else {
 			out[i] = failedItem(problemResultUnreadable)
 		}
 	}
 	return out, nil
+}
+
+// noteOutput makes the audit log record that a result or progress was shown to anyone but its sender.
+func (c *request) noteOutput(a *awaited) {
+	if !a.isOwn {
+		c.disclosed = append(c.disclosed, format.ID(a.status.ID))
+	}
 }
 
 // itemOf returns an item without its output, and reports whether it is a full status.
@@ -148,7 +156,7 @@ func (c *request) itemOf(a *awaited) (out statusJSON, isFull bool) {
 		out = briefStatus(a.status.First, min(a.status.Stage, fsm.StageRunning))
 	}
 	if a.movedOn && !a.ended() {
-		out.ResultToken = c.nextRef(a.ref.ID)
+		out.ResultToken = c.nextRef(a)
 	}
 	return out, isFull
 }

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -29,12 +30,16 @@ type awaited struct {
 	status  fsm.Status
 	problem *problem // set if the request may not ask for the message
 	movedOn bool     // whether ref differs from what the client has named
+	isOwn   bool     // whether the client has shown that it sent the message
 }
 
 func (a *awaited) ended() bool { return a.problem != nil || a.status.Ended() }
 
-// update takes a new status. The next look begins at its place, because the rows before that may expire first.
-func (a *awaited) update(s fsm.Status) {
+// update gives a message a new status. The next look begins at its place, because the rows before that may expire first.
+func (c *request) update(a *awaited, s fsm.Status) {
+	if a.problem = c.authorizeHolder(s.Queue); a.problem != nil {
+		return
+	}
 	if a.status.First != (fsm.MessageID{}) {
 		s.First = a.status.First
 	}
@@ -46,6 +51,13 @@ func (a *awaited) update(s fsm.Status) {
 // newAwaited returns a message that has not been looked at.
 func newAwaited(ref fsm.Ref, p *problem) awaited {
 	return awaited{ref: ref, problem: p, status: fsm.Status{Finished: fsm.Finished{Stage: fsm.StageWaiting}}}
+}
+
+// ownAwaited is like [newAwaited] for a message that the client has sent.
+func ownAwaited(id fsm.MessageID) awaited {
+	a := newAwaited(fsm.Ref{ID: id}, nil)
+	a.isOwn = true
+	return a
 }
 
 func waitForResults(c *request) *problem {
@@ -61,7 +73,7 @@ func waitForResults(c *request) *problem {
 	}
 	all := make([]awaited, len(items))
 	for i := range items {
-		all[i] = newAwaited(c.refOfItem(&items[i]))
+		all[i] = c.awaitedOfItem(&items[i])
 	}
 	if p := c.awaitEnd(all); p != nil {
 		return p
@@ -75,14 +87,14 @@ func waitForResults(c *request) *problem {
 	return nil
 }
 
-func (c *request) refOfItem(item *batch.Awaited) (fsm.Ref, *problem) {
+func (c *request) awaitedOfItem(item *batch.Awaited) awaited {
 	switch {
 	case item.Err != nil:
-		return fsm.Ref{}, problemOfInput(item.Err)
+		return newAwaited(fsm.Ref{}, problemOfInput(item.Err))
 	case item.ID != "":
-		return c.refOf(item.ID, c.requireResultScope)
+		return c.awaitedOf(item.ID, c.requireResultScope)
 	}
-	return fsm.Ref{Queue: item.Queue, Key: item.Key}, c.requireResultScope()
+	return newAwaited(fsm.Ref{Queue: item.Queue, Key: item.Key}, cmp.Or(c.requireResultScope(), c.authorizeQueues(item.Queue)))
 }
 
 func sendAndWait(c *request) *problem {
@@ -115,7 +127,7 @@ func sendAndWait(c *request) *problem {
 
 // respondStored waits for the message of a send. An error would hide its id, so a wait that fails counts as timed out.
 func (c *request) respondStored(id fsm.MessageID) {
-	all := []awaited{newAwaited(fsm.Ref{ID: id}, nil)}
+	all := []awaited{ownAwaited(id)}
 	out := briefStatus(id, fsm.StageWaiting)
 	if c.awaitEnd(all) == nil {
 		if statuses, p := c.statusesOf(all); p == nil && statuses[0].Status == http.StatusOK {
@@ -124,7 +136,7 @@ func (c *request) respondStored(id fsm.MessageID) {
 	}
 	if out.State == stageNames[fsm.StageWaiting] || out.State == stageNames[fsm.StageRunning] {
 		out.Status = http.StatusAccepted
-		out.ResultToken = c.nextRef(all[0].ref.ID)
+		out.ResultToken = c.nextRef(&all[0])
 		out.Message = "The message is stored and has not finished. To wait longer, send its resultToken as the id of an item to POST /v1/spools/" + c.spool + "/wait."
 	}
 	c.respondJSON(out.Status, out)
@@ -143,7 +155,7 @@ func (c *request) awaitEnd(all []awaited) *problem {
 	s.nextAt = until
 	for {
 		leave := c.look(all, s.wake)
-		isFollowing := slices.ContainsFunc(all, func(a awaited) bool { return a.status.Stage.LeadsOn() })
+		isFollowing := slices.ContainsFunc(all, func(a awaited) bool { return a.problem == nil && a.status.Stage.LeadsOn() })
 		if isFollowing && time.Since(until) < followTime {
 			leave()
 			continue
@@ -171,7 +183,7 @@ func (c *request) look(all []awaited, wake func()) (leave func()) {
 	statuses, leave := c.s.broker.Watch(c.spool, refs, wake)
 	for i := range all {
 		if !all[i].ended() {
-			all[i].update(statuses[0])
+			c.update(&all[i], statuses[0])
 			statuses = statuses[1:]
 		}
 	}

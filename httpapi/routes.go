@@ -30,6 +30,7 @@ type operation struct {
 	cluster      bool             // concerns the cluster instead of a spool
 	spools       bool             // lists or manages spools rather than their contents, so it also works on a suspended spool
 	previews     bool             // changes nothing, although it is a POST that needs the admin scope
+	discloses    bool             // reads payloads, so the audit log records it
 	ownChecks    bool             // the handler itself checks the API key and validates the request
 	documentKind fsm.DocumentKind // the kind of stored configuration that the operation concerns, if any: a channel, a connector or an API key
 	scope        Scope
@@ -85,7 +86,7 @@ var operations = []operation{
 		query: messageParams | reasonParams, run: listMessages},
 	{name: "reasons_list", method: http.MethodGet, path: queuePath + "/reasons", scope: ScopeRead,
 		query: paramState.bit() | paramTenant.bit() | reasonParams | paramConsistency.bit(), run: listReasons},
-	{name: "messages_search", method: http.MethodPost, path: queuePath + "/search", scope: ScopeRead, query: messageParams, body: bodyJSON, run: searchMessages},
+	{name: "messages_search", method: http.MethodPost, path: queuePath + "/search", discloses: true, scope: ScopeRead, query: messageParams, body: bodyJSON, run: searchMessages},
 
 	{name: "messages_find", method: http.MethodGet, path: spoolPath + "/messages", scope: ScopeRead, headers: takesDedup, query: paramID.bit() | paramHandle.bit(), run: findMessages},
 	{name: "messages_trail", method: http.MethodGet, path: spoolPath + "/trail", scope: ScopeRead, headers: takesDedup, query: paramID.bit() | paramHandle.bit(), run: findTrail},
@@ -130,8 +131,8 @@ var operations = []operation{
 	{name: "renew", method: http.MethodPost, path: spoolPath + "/renew", scope: ScopeReceive, headers: takesLease, query: paramLease.bit(), lane: laneSettlements, command: fsm.OpRenew, run: settle},
 	{name: "recover", method: http.MethodPost, path: spoolPath + "/recover", scope: ScopeReceive, headers: takesHandle | takesDelay, query: paramRestartRetention.bit(), lane: laneSettlements, command: fsm.OpRecover, run: settle},
 	{name: "run_now", method: http.MethodPost, path: spoolPath + "/run-now", scope: ScopeReceive, headers: takesHandle, lane: laneSettlements, command: fsm.OpRecover, run: settle},
-	{name: "inspect", method: http.MethodPost, path: spoolPath + "/inspect", scope: ScopeReceive, orScope: ScopePeek, headers: takesHandle, query: paramConsistency.bit(), run: inspect},
-	{name: "preview", method: http.MethodPost, path: spoolPath + "/preview", scope: ScopeReceive, orScope: ScopePeek, headers: takesHandle, query: paramConsistency.bit(), run: inspect},
+	{name: "inspect", method: http.MethodPost, path: spoolPath + "/inspect", discloses: true, scope: ScopeReceive, orScope: ScopePeek, headers: takesHandle, query: paramConsistency.bit(), run: inspect},
+	{name: "preview", method: http.MethodPost, path: spoolPath + "/preview", discloses: true, scope: ScopeReceive, orScope: ScopePeek, headers: takesHandle, query: paramConsistency.bit(), run: inspect},
 	{name: "ack_and_send", method: http.MethodPost, path: spoolPath + "/ack-and-send", scope: ScopeSend | ScopeReceive,
 		headers: takesLease | takesTarget | takesMessage, query: paramHandle.bit() | paramRepeatable.bit(), body: bodyPayload, lane: laneAckAndSend, run: ackAndSend},
 
@@ -158,7 +159,7 @@ var operations = []operation{
 	{name: "cluster_remove", method: http.MethodDelete, path: clusterPath + "/nodes/:node", cluster: true, scope: ScopeAdmin, query: paramInstance.bit(), run: removeNode},
 	{name: "cluster_transfer", method: http.MethodPost, path: clusterPath + "/transfer", cluster: true, scope: ScopeAdmin, query: paramTo.bit(), run: transferLeadership},
 	{name: "cluster_finish_upgrade", method: http.MethodPost, path: clusterPath + "/finish-upgrade", cluster: true, scope: ScopeAdmin, run: finishUpgrade},
-	{name: "cluster_backup", method: http.MethodGet, path: clusterPath + "/backup", cluster: true, scope: ScopeAdmin, orScope: ScopeBackup, run: backup},
+	{name: "cluster_backup", method: http.MethodGet, path: clusterPath + "/backup", discloses: true, cluster: true, scope: ScopeAdmin, orScope: ScopeBackup, run: backup},
 	{name: "cluster_backup_confirm", method: http.MethodPost, path: clusterPath + "/backup/confirm", cluster: true, scope: ScopeAdmin, orScope: ScopeBackup, run: confirmBackup},
 
 	{name: "features", method: http.MethodGet, path: "/v1/features", ownChecks: true, run: listFeatures},

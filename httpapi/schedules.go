@@ -40,6 +40,9 @@ func (c *request) scheduleOf(ctx context.Context, s *schedule.Schedule) schedule
 	if !c.seesHiddenSettings() && c.key.Scopes&ScopeSchedule == 0 { // The scope read never shows what a message contains.
 		out.Payload, out.Attributes = nil, nil
 	}
+	if isRead := c.op.name != "schedule_put"; isRead && len(out.Payload)+len(out.Attributes) > 0 {
+		c.disclosed = append(c.disclosed, s.Name)
+	}
 	if utf8.Valid(out.Payload) {
 		out.Text, out.Payload = string(out.Payload), nil
 	}
@@ -77,7 +80,9 @@ func previewTicks(c *request) *problem {
 	return nil
 }
 
-func (c *request) schedules() schedule.Store { return schedule.Store{Node: c.s.broker, Spool: c.spool} }
+func (c *request) schedules() schedule.Store {
+	return schedule.Store{Node: c.s.broker, Spool: c.spool, Reach: c.key.Reach, Guard: (*guard)(c)}
+}
 
 func problemScheduleQuota(quota uint64) *problem {
 	return &problem{status: 403, kind: "schedule_limit", details: map[string]any{"max": quota},
@@ -113,7 +118,10 @@ func putSchedule(c *request) *problem {
 	if err != nil {
 		return problemOfInput(err)
 	}
-	c.queue, c.topic = d.Queue, d.Topic      // for the audit log
+	c.queue, c.topic = d.Queue, d.Topic
+	if p := c.authorizeNames(c.queue, c.topic); p != nil {
+		return p
+	}
 	envelope, _ := d.Envelope(c.document, 0) // ParseSchedule has checked it.
 	if p := c.checkSize(&input.Send{Payload: string(d.Payload), Envelope: envelope}); p != nil {
 		return p

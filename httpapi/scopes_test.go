@@ -181,7 +181,7 @@ func TestPeekNeedsAnotherScope(t *testing.T) {
 func TestPeekNeedsBothTheKeyFileAndTheCluster(t *testing.T) {
 	s := newTestServer(t, newLocalBroker(), withKeys(t))
 	for key, peeks := range map[string]bool{"all-key": true, "read-key": false} {
-		wantStatus(t, do(s, "PUT", "/v1/keys/"+idOf(key), `{"name":"k","scopes":["read","peek"]}`, asAdmin...), 201)
+		wantStatus(t, do(s, "PUT", "/v1/keys/"+idOf(key), `{"name":"`+key+`","scopes":["read","peek"]}`, asAdmin...), 201)
 		if got := do(s, "GET", "/v1/key", "", "Authorization", "Bearer "+key).Body.String(); strings.Contains(got, "peek") != peeks {
 			t.Errorf("%s may do %s", key, got)
 		}

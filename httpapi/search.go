@@ -40,6 +40,9 @@ func searchMessages(c *request) *problem {
 		return p
 	}
 	out := payloadSearchJSON{pageOf(result.Messages, false, c.messageOf, nil), result.Search.Searched, result.Search.Unreadable}
+	for i := range out.Items {
+		c.disclosed = append(c.disclosed, out.Items[i].ID)
+	}
 	if result.More {
 		out.Next = format.ID(fsm.MessageID{Queue: result.QueueNumber, Message: result.Search.Last})
 	}

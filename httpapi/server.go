@@ -79,31 +79,31 @@ type Config struct {
 
 // Server serves the public API. It is an [http.Handler].
 type Server struct {
-	broker                          Broker
-	starting                        func() error // may be nil
-	hideLeader                      bool
-	cluster                         Cluster
-	channels                        Channels
-	keys                            *apikey.Store
-	anyKey                          bool
-	sqs                             *sqsAPI // nil if the SQS API is disabled
-	maxPayloadBytes                 int64
-	logger                          *slog.Logger
-	accessLog                       bool
-	registry                        *prometheus.Registry
-	metrics                         *requestMetrics
-	metricsPlain, metricsCompressed *metricsPage
-	tracer                          trace.Tracer
-	profiler                        http.Handler
-	clients                         *conns.Clients
-	proxies                         *Proxies
-	bodies, items, responses        *budget.Pool
-	memory                          *budget.Memory
-	assuredBodyBytes                int64 // a longer body is read only if enough memory is free
-	maxBatchBytes                   int64 // limits the body of a batch request
-	maxDeliveredBytes               int64 // limits the payloads of a batch response
-	version                         string
-	bodyTimeout, admissionTimeout   time.Duration
+	broker                        Broker
+	starting                      func() error // may be nil
+	hideLeader                    bool
+	cluster                       Cluster
+	channels                      Channels
+	keys                          *apikey.Store
+	anyKey                        bool
+	sqs                           *sqsAPI // nil if the SQS API is disabled
+	maxPayloadBytes               int64
+	logger                        *slog.Logger
+	accessLog                     bool
+	registry                      *prometheus.Registry
+	metrics                       *requestMetrics
+	openMetrics, fullMetrics      metricsPages
+	tracer                        trace.Tracer
+	profiler                      http.Handler
+	clients                       *conns.Clients
+	proxies                       *Proxies
+	bodies, items, responses      *budget.Pool
+	memory                        *budget.Memory
+	assuredBodyBytes              int64 // a longer body is read only if enough memory is free
+	maxBatchBytes                 int64 // limits the body of a batch request
+	maxDeliveredBytes             int64 // limits the payloads of a batch response
+	version                       string
+	bodyTimeout, admissionTimeout time.Duration
 
 	echo     *echo.Echo
 	allow    map[string]string // the Allow header for each route's path
@@ -172,11 +172,14 @@ func New(config Config) (*Server, error) {
 	if s.metrics, err = newRequestMetrics(s.registry); err != nil {
 		return nil, err
 	}
-	var shown prometheus.Gatherer = s.registry
-	if config.Nameless {
-		shown = withoutNames(shown)
+	if err := s.registry.Register(s.keyExpiryMetric()); err != nil {
+		return nil, err
 	}
-	s.metricsPlain, s.metricsCompressed = newMetricsPage(shown, "identity"), newMetricsPage(shown, "gzip")
+	s.openMetrics, s.fullMetrics = newMetricsPages(withoutCustomers(s.registry)), newMetricsPages(s.registry)
+	if config.Nameless {
+		s.openMetrics = newMetricsPages(withoutNames(s.registry))
+		s.fullMetrics = s.openMetrics
+	}
 	var id [4]byte
 	_, _ = rand.Read(id[:]) // It never fails.
 	s.requestPrefix = hex.EncodeToString(id[:]) + "-"

@@ -172,6 +172,7 @@ func (c *request) performSQS() *problem {
 	sqsCall := c.sqs
 	sqsCall.Sealer, sqsCall.Trace = c.sealer, c.senderTrace()
 	sqsCall.Memory = (*resultMemory)(c)
+	sqsCall.Guard = (*guard)(c)
 	err := c.s.sqs.adapter.Run(c.commandContext(), sqsCall)
 	c.recordSQS(&sqsCall.Report)
 	c.keepOnly(0)

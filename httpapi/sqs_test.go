@@ -415,7 +415,7 @@ func TestSQSIsLoggedCountedAndTraced(t *testing.T) {
 	r.ok("ReceiveMessage", toQueue)
 	r.want("InvalidAction", r.request("private", ""))
 	r.want("InvalidAddress", r.request("SendMessage", `"QueueUrl":"/a/b/private"`))
-	metrics := do(r.Server, "GET", "/metrics", "").Body.String()
+	metrics := do(r.Server, "GET", "/metrics", "", "Authorization", "").Body.String()
 	var audited, traced []string
 	for line := range strings.Lines(log.String()) {
 		var entry struct{ Msg, Operation, Key, Spool, Queue string }

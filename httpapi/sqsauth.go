@@ -13,7 +13,7 @@ import (
 var (
 	errUnsigned = wire.MissingAuthenticationToken.Errorf("The request has no credentials. Nothing was changed. " +
 		"Set AWS_SESSION_TOKEN to an API key, or sign the request with the credentials from spoolraft key sqs.")
-	errUnknownCredentials = wire.InvalidClientTokenID.Errorf("The access key id or session token is unknown. Nothing was changed. " +
+	errUnknownCredentials = wire.InvalidClientTokenID.Errorf("The access key id or session token is unknown, revoked or expired. Nothing was changed. " +
 		"Set AWS_SESSION_TOKEN to an API key, or use the credentials from spoolraft key sqs without a session token.")
 	errFromBrowser = wire.AccessDenied.Errorf("This server accepts any credentials, so it rejects requests that a web page could have sent. Nothing was changed. " +
 		"Use an AWS SDK or curl, with the server's IP address or localhost.")
@@ -48,7 +48,7 @@ func (c *request) identifySQSCaller() (sqsSignature, *problem) {
 		return signature, problemOfSQS(errFromBrowser)
 	case c.s.anyKey, claim.SessionToken != "":
 		caller.Digest = apikey.DigestOf(cmp.Or(claim.SessionToken, claim.AccessKeyID))
-		_, p := c.s.findKey(caller.Digest)
+		_, p := c.findKey(caller.Digest)
 		return signature, p
 	case err == sigv4.ErrUnsigned:
 		return signature, problemOfSQS(errUnsigned)
@@ -57,10 +57,11 @@ func (c *request) identifySQSCaller() (sqsSignature, *problem) {
 	}
 	credential, err := c.s.keys.FindCredential(claim.AccessKeyID)
 	if err != nil {
+		c.refused = err == apikey.ErrUnknown
 		return signature, problemOfKeys(err)
 	}
 	caller.Digest, signature.secret = credential.Digest, credential.Secret
-	return signature, problemOfSignature(wire.SignatureDoesNotMatch, claim.Check(c.r, c.start))
+	return signature, c.refuseSignature(claim.Check(c.r, c.start))
 }
 
 // fromBrowser reports whether a web page may have caused the request. It recognizes a browser by the
@@ -76,7 +77,13 @@ func (c *request) verifySQSCaller(signature *sqsSignature, body []byte) *problem
 	if signature.secret == nil {
 		return nil
 	}
-	return problemOfSignature(wire.SignatureDoesNotMatch, signature.Verify(c.r, body, signature.secret))
+	return c.refuseSignature(signature.Verify(c.r, body, signature.secret))
+}
+
+// refuseSignature returns nil if err is. The audit log treats the caller as a stranger, because anyone can name a key.
+func (c *request) refuseSignature(err error) *problem {
+	c.refused = err != nil
+	return problemOfSignature(wire.SignatureDoesNotMatch, err)
 }
 
 // problemOfSignature converts a signature error to an SQS error of the given kind. It returns nil if
@@ -91,10 +98,11 @@ func problemOfSignature(kind *wire.Kind, err error) *problem {
 // authorizeSQS checks the scopes of a verified caller's API key.
 func (c *request) authorizeSQS() *problem {
 	caller := &c.sqs.Caller
-	k, p := c.s.findKey(caller.Digest)
+	k, p := c.findKey(caller.Digest)
 	if p != nil {
 		return p
 	}
 	caller.Name, caller.Spools, caller.Admin = k.Label, k.Spools, k.Scopes&ScopeAdmin != 0
+	caller.Reach = k.Reach
 	return c.admit(k, caller.Digest, c.op.scope)
 }

@@ -673,6 +673,14 @@ groups:
           summary: "The {{ $labels.certificate }} certificate chain of {{ $labels.instance }} is about to expire, or has expired"
           description: "After the expiry, new connections fail and the node cannot restart. Replace the files now. `spoolraft cluster status` names the certificate."
 
+      - alert: SpoolraftAPIKeyExpires
+        expr: min by (job) (spoolraft_api_key_expiry_timestamp_seconds > 0) - time()
+        labels: {severity: warning}
+        annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/api-keys.md#rotate-or-revoke-a-key
+          summary: "An API key of {{ $labels.job }} expires in {{ $value | humanizeDuration }}"
+          description: "`spoolraft cluster status` names it. Give its programs a new key, and then revoke it."
+
       - alert: SpoolraftFileRejected
         expr: spoolraft_file_rejected == 1
         for: 1m # a certificate and its key are replaced one after the other

@@ -313,6 +313,7 @@ tests:
       - {series: 'spoolraft_spool_used_ratio{job="spoolraft", instance="a", spool="default", cap="messages"}', values: 0.9x20 0.91x20}
       - {series: 'spoolraft_certificate_expiry_timestamp_seconds{job="spoolraft", instance="a", certificate="api"}', values: 1209900x40}
       - {series: 'spoolraft_certificate_renewal_due{job="spoolraft", instance="a", certificate="api"}', values: 0x20 1x20}
+      - {series: 'spoolraft_api_key_expiry_timestamp_seconds{job="spoolraft", instance="a"}', values: 0x20 86400x20}
       - {series: 'spoolraft_refused_files{job="spoolraft", instance="a"}', values: 0x20 2x20}
       - {series: 'spoolraft_file_rejected{job="spoolraft", instance="a", flag="keys"}', values: 0x20 1x20}
       - {series: 'spoolraft_file_rejected{job="spoolraft", instance="a", flag="tls"}', values: 1x1 0x39}
@@ -332,6 +333,7 @@ tests:
       - expr: sort(count by (alertname) (ALERTS{alertstate="firing"}))
         eval_time: 11m
         exp_samples:
+          - {labels: '{alertname="SpoolraftAPIKeyExpires"}', value: 1}
           - {labels: '{alertname="SpoolraftBacklogOld"}', value: 1}
           - {labels: '{alertname="SpoolraftCertificateExpires"}', value: 1}
           - {labels: '{alertname="SpoolraftChannelDegraded"}', value: 1}

@@ -20,7 +20,7 @@ type guarded struct {
 }
 
 func newGuarded(t *testing.T) *guarded {
-	keys, err := httpapi.ParseKeys(strings.NewReader("boss name=boss\nshop spools=default name=shop\nbank spools=bank name=bank\nsender scopes=send name=sender\n"))
+	keys, err := httpapi.ParseKeys(strings.NewReader("boss name=boss\nshop spools=default name=shop\nbank spools=bank name=bank\nsender scopes=send name=sender\nlimited queues=orders\n"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -70,6 +70,10 @@ func TestAKeyOfOneSpoolCannotAffectAnother(t *testing.T) {
 	g.wantRules("boss", "2", "3", "4")
 }
 
+func TestALimitedKeyCannotAddARule(t *testing.T) {
+	newGuarded(t).call("limited", "POST", rulesPath, `{"fault":"503"}`, 403)
+}
+
 func TestChangesOfRulesAreAudited(t *testing.T) {
 	g := newGuarded(t)
 	g.call("boss", "POST", rulesPath, `{"fault":"503","spool":"bank","queue":"orders"}`, 201)
@@ -83,6 +87,7 @@ func TestChangesOfRulesAreAudited(t *testing.T) {
 	const remote = `"remote":"192.0.2.1:1234"`
 	want := []string{
 		`"operation":"fault_add","status":201,"outcome":"ok",` + remote + `,"key":"boss","spool":"bank","queue":"orders","document":"1"}`,
+		`"operation":"faults_clear","status":401,"outcome":"unauthenticated",` + remote + `,"refusedKey":"unknown"}`,
 		`"operation":"faults_clear","status":403,"outcome":"forbidden",` + remote + `,"key":"sender"}`,
 		`"operation":"fault_add","status":403,"outcome":"forbidden",` + remote + `,"key":"shop","spool":"bank"}`,
 		`"operation":"fault_remove","status":204,"outcome":"ok",` + remote + `,"key":"bank","spool":"bank","queue":"orders","document":"1"}`,

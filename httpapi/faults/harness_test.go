@@ -60,6 +60,7 @@ func (b *broker) Probe(context.Context, fsm.Command) (r fsm.Result, final bool, 
 
 func (b *broker) Await(string, string, func()) (leave func())                     { return func() {} }
 func (b *broker) AwaitKey(string, string, fsm.Fingerprint, func()) (leave func()) { return func() {} }
+func (b *broker) QueueName(string, uint64) string                                 { return "" }
 func (b *broker) QueueSettings(string, string) fsm.Settings                       { return fsm.Settings{} }
 func (b *broker) Rules() fsm.Version                                              { return fsm.LastVersion }
 func (b *broker) ExpectsMessage(string, string) bool                              { return true }

@@ -98,6 +98,18 @@ func (d document) text() string {
 	return string(text)
 }
 
+// Settings is what users have set in a schedule.
+type Settings struct {
+	Definition
+	Paused bool `json:"paused"`
+}
+
+// SettingsIn returns the settings in the text of a schedule's document.
+func SettingsIn(text string) (s Settings) {
+	_ = json.Unmarshal([]byte(text), &s) // A store has written it.
+	return s
+}
+
 // Schedule is a stored schedule.
 type Schedule struct {
 	document

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spoolraft/spoolraft/fsm"
@@ -19,6 +20,24 @@ type Store struct {
 	}
 	Spool    string
 	MaxBytes int // see [fsm.Query.MaxBytes]; it may shorten a page of [Store.List]
+
+	Reach *fsm.Reach // [Store.List] leaves out the schedules of other queues and topics
+	Guard Guard      // nil if the caller may do everything
+}
+
+// Guard can refuse what the caller of a [Store] asks for.
+type Guard interface {
+	// Permits returns an error unless the caller may use the schedules of a queue or a topic.
+	Permits(queue, topic string) error
+	// Review returns an error if a command must not be proposed.
+	Review(c *fsm.Command) error
+}
+
+func (st Store) permits(d *Definition) error {
+	if st.Guard == nil {
+		return nil
+	}
+	return st.Guard.Permits(d.Queue, d.Topic)
 }
 
 // RejectedError reports that a schedule does not exist, or that there is no room for it.
@@ -52,7 +71,8 @@ func (st Store) Get(ctx context.Context, name string) (*Schedule, error) {
 	case len(a.Documents) == 0:
 		return nil, errNotFound
 	default:
-		return load(&a.Documents[0], a.AppliedIndex), nil
+		s := load(&a.Documents[0], a.AppliedIndex)
+		return s, st.permits(&s.Definition)
 	}
 }
 
@@ -66,7 +86,28 @@ func justBefore(id string) string {
 }
 
 // List returns up to limit schedules whose names follow after, and whether there are more.
-func (st Store) List(ctx context.Context, f Filter, after string, limit int) (page []Schedule, more bool, err error) {
+func (st Store) List(ctx context.Context, f Filter, after string, limit int) ([]Schedule, bool, error) {
+	isOutside := func(s Schedule) bool { return !st.reaches(&s.Definition) }
+	for {
+		page, more, err := st.readPage(ctx, f, after, limit)
+		if more {
+			after = page[len(page)-1].Name
+		}
+		page = slices.DeleteFunc(page, isOutside)
+		if len(page) > 0 || !more || err != nil {
+			return page, more, err
+		}
+	}
+}
+
+func (st Store) reaches(d *Definition) bool {
+	if d.Topic != "" {
+		return st.Reach.HasTopic(d.Topic)
+	}
+	return st.Reach.HasQueue(d.Queue)
+}
+
+func (st Store) readPage(ctx context.Context, f Filter, after string, limit int) (page []Schedule, more bool, err error) {
 	prefix := fsm.ScheduleID(st.Spool, f.Prefix)
 	from := max(justBefore(prefix), fsm.ScheduleID(st.Spool, after))
 	a, err := st.read(ctx, fsm.Query{Kind: fsm.QueryDocuments, Tenant: f.Tenant, After: from, Limit: limit + 1, MaxBytes: st.MaxBytes})
@@ -114,7 +155,7 @@ func (st Store) change(ctx context.Context, name string, create bool, edit func(
 			doc = was.changedTo(doc, nowMs)
 		}
 		err = st.do(ctx, name, fsm.Command{Op: fsm.OpPutDocument, Version: was.version, Payload: doc.text()})
-		if rejected, ok := errors.AsType[*RejectedError](err); ok && rejected.Result.Code == fsm.CodeVersionConflict {
+		if isConflict(err) {
 			continue
 		}
 		if err != nil {
@@ -129,11 +170,30 @@ func (st Store) change(ctx context.Context, name string, create bool, edit func(
 
 // Delete removes a schedule. The messages that it has sent stay in their queues, and its unsent ticks are dropped.
 func (st Store) Delete(ctx context.Context, name string) error {
-	return st.do(ctx, name, fsm.Command{Op: fsm.OpDeleteDocument})
+	for {
+		was, err := st.Get(ctx, name)
+		if err != nil {
+			return err
+		}
+		err = st.do(ctx, name, fsm.Command{Op: fsm.OpDeleteDocument, Version: was.version})
+		if !isConflict(err) {
+			return err
+		}
+	}
+}
+
+func isConflict(err error) bool {
+	rejected, ok := errors.AsType[*RejectedError](err)
+	return ok && rejected.Result.Code == fsm.CodeVersionConflict
 }
 
 func (st Store) do(ctx context.Context, name string, c fsm.Command) error {
 	c.Kind, c.Name = fsm.ScheduleDocument, fsm.ScheduleID(st.Spool, name)
+	if st.Guard != nil {
+		if err := st.Guard.Review(&c); err != nil {
+			return err
+		}
+	}
 	r, err := st.Node.Do(ctx, &c)
 	if err == nil && r.Code != fsm.CodeOK {
 		return &RejectedError{r}

@@ -34,6 +34,7 @@ const (
 
 	QueueFilesRefused     = "queue_files_refused"
 	FileRejected          = "file_rejected"
+	KeyExpires            = "key_expires"
 	KeysDiffer            = "keys_differ"
 	CertificateExpires    = "certificate_expires"
 	CertificateIncomplete = "certificate_incomplete"

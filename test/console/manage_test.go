@@ -60,6 +60,8 @@ func manageKeys(b *browser, node *parts.Node, c *client.Client) {
 	b.write("name", "web-shop")
 	b.click("[name=send]")
 	b.write("spools", "payments")
+	b.write("queues", "ord*")
+	do(b, "set the expiry", chromedp.Evaluate[string](`document.querySelector('[name=expiresAt]').value = '2999-06-30T12:00'`))
 	b.screenshot("new-key")
 	do(b, "be on a page without TLS", chromedp.Evaluate[bool](`Reflect.defineProperty(crypto, 'subtle', { value: undefined, configurable: true })`))
 	b.write("", kb.Enter)
@@ -87,9 +89,14 @@ func manageKeys(b *browser, node *parts.Node, c *client.Client) {
 	b.click("[name=read]")
 	b.press("Save")
 	b.await("its scope", `document.querySelector('tbody').innerText.includes('read')`)
-	if keys, err := c.Keys(t.Context()); err != nil || len(keys) != 1 || len(keys[0].Scopes) != 1 || keys[0].Scopes[0] != "read" {
+	if keys, err := c.Keys(t.Context()); err != nil || len(keys) != 1 || len(keys[0].Scopes) != 1 || keys[0].Scopes[0] != "read" || !keys[0].IsLimited() || keys[0].ExpiresAt.Year() != 2999 {
 		t.Errorf("the cluster has %+v (%v)", keys, err)
 	}
+	b.see("payments; queues ord*")
+	b.pressIn("web-shop", "Edit")
+	do(b, "clear the limit and the expiry", chromedp.Evaluate[bool](`!document.querySelectorAll('[name=queues], [name=expiresAt]').forEach(input => input.value = '')`))
+	b.press("Save")
+	b.await("a key without either", `!/ord\*|2999/.test(document.querySelector('tbody').innerText)`)
 	late, err := c.PutKey(t.Context(), client.Key{ID: client.KeyID("late"), Name: "support", Scopes: []string{"read", "peek"}})
 	must(t, err)
 	b.see("read, peek")

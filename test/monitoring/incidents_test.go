@@ -100,6 +100,7 @@ func TestEveryAlertFires(t *testing.T) {
 		{"spoolraft-urgent", parts.StartClusterOf(t, binary, 1), loopOnAnUrgentMessage, []string{"SpoolraftNothingAcked"}},
 		{"spoolraft-unacked", parts.StartClusterOf(t, binary, 1), refuseMessages, []string{"SpoolraftNothingAcked"}},
 		{"spoolraft-files", parts.StartClusterOf(t, binary, 2), mixUpKeyFiles, []string{"SpoolraftFileRejected", "SpoolraftFilesDiffer"}},
+		{"spoolraft-expiry", parts.StartClusterOf(t, binary, 1), keepAnExpiringKey, []string{"SpoolraftAPIKeyExpires"}},
 		{"spoolraft-queue-files", parts.StartClusterOf(t, binary, 1), refuseQueueFile, []string{"SpoolraftQueueFileRefused"}},
 		{"spoolraft-backups", parts.StartClusterOf(t, binary, 1), stopBackingUp, []string{"SpoolraftBackupOld"}},
 		{"spoolraft-topics", parts.StartClusterOf(t, binary, 1), neglectSubscribers,
@@ -533,6 +534,13 @@ func mixUpKeyFiles(t *testing.T, nodes []*parts.Node, _ server) {
 		n.Restart(t)
 		must(t, os.WriteFile(file, []byte("not a key"), 0o600))
 	}
+}
+
+func keepAnExpiringKey(t *testing.T, nodes []*parts.Node, _ server) {
+	file := filepath.Join(t.TempDir(), "keys")
+	must(t, os.WriteFile(file, []byte("key-of-the-web-shop expires="+time.Now().AddDate(0, 0, 1).Format(time.RFC3339)), 0o600))
+	nodes[0].Flags = []string{"--insecure-any-key=false", "--keys", file}
+	nodes[0].Restart(t)
 }
 
 // expiringCertificate returns a directory with a year-old certificate that expires in a day.

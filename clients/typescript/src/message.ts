@@ -51,7 +51,7 @@ export interface Sent {
   duplicate: boolean;
   /** How many queues a publish reached. It is absent for a repeat. */
   copies?: number;
-  /** Lets an API key without the scope receive wait for this message, or cancel it. */
+  /** Lets the sender wait for this message, or cancel it, without the scope receive. */
   resultToken?: string;
 }
 

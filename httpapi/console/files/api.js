@@ -18,7 +18,7 @@ export const signedIn = () => session.signal;
 let terms = null; // what the key may do; null: not known, so that everything is offered
 
 /** Whether the key has a scope. What admin opens here is about all spools. */
-export const may = scope => mayInSpools(scope) && !(scope === 'admin' && terms?.spools);
+export const may = scope => mayInSpools(scope) && !(scope === 'admin' && (terms?.spools || terms?.queues || terms?.topics));
 
 /** Whether it has a scope in the spools that it may use. */
 export const mayInSpools = scope => !terms || scopesOf(terms).includes(scope);
@@ -159,7 +159,7 @@ export function uninformed(answer) {
 
 /** Reads the key's terms again, and returns whether they have changed. */
 export async function keyHasChanged() {
-  const summary = of => JSON.stringify([scopesOf(of), of.spools]), before = terms;
+  const summary = of => JSON.stringify([scopesOf(of), of.spools, of.queues, of.topics]), before = terms;
   const now = await meetKey();
   return before !== null && summary(now) !== summary(before); // Signing in learns them too, and has drawn the page.
 }

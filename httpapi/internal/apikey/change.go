@@ -2,39 +2,48 @@ package apikey
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// PutCommand returns the command that creates or changes the API key with the given id, and reports
-// whether the key is new. It sets the timestamps in d. The command is safe to repeat: the client chooses
-// the key and thus its id, so a repeat cannot create a second key.
-func (s *Store) PutCommand(ctx context.Context, id string, d *Document, now time.Time) (command *fsm.Command, created bool, err error) {
-	k, err := s.read(ctx, id)
-	if err != nil {
-		return nil, false, err
-	}
-	d.CreatedAtMs = now.UnixMilli()
-	if k.usable() {
-		d.CreatedAtMs, d.LastUsedAtMs = k.stored.document.CreatedAtMs, k.stored.document.LastUsedAtMs
-	}
-	return d.put(id, 0), !k.usable(), nil
+// Change is a planned creation or change of a key.
+type Change struct {
+	Was, Now Document // Was is zero if the key is new or was revoked.
+	// Command ends in a version conflict if the key changes first, so it cannot undo a revocation or a limit. It is safe
+	// to repeat a change: the client chooses the key and thus its id, so a repeat cannot create a second key.
+	Command *fsm.Command
 }
 
-// UpdateCommand is like [Store.PutCommand], but returns [ErrNotStored] for a key that is missing or revoked. The
-// command ends in a version conflict if the key changes first, so it cannot undo a revocation.
-func (s *Store) UpdateCommand(ctx context.Context, id string, d *Document) (*fsm.Command, error) {
+// Creates reports whether the key is new.
+func (c Change) Creates() bool { return c.Was.Name == "" }
+
+// Plan returns the change that a request makes to the key with the given id.
+func (s *Store) Plan(ctx context.Context, id string, r Request, now time.Time) (c Change, err error) {
 	k, err := s.read(ctx, id)
 	if err != nil {
-		return nil, err
+		return c, err
 	}
-	if !k.usable() {
-		return nil, ErrNotStored
+	if k.usable() {
+		c.Was = k.stored.document
 	}
-	d.CreatedAtMs = k.stored.document.CreatedAtMs
-	d.LastUsedAtMs = k.stored.document.LastUsedAtMs
-	return d.put(id, k.version()), nil
+	c.Now = r.appliedTo(c.Was)
+	if c.Creates() {
+		c.Now.CreatedAtMs = now.UnixMilli()
+	}
+	c.Command = c.Now.put(id, k.version())
+	return c, nil
+}
+
+// NameIsTaken reports whether a key with another id has this name, in the cluster or in this node's key file.
+func (s *Store) NameIsTaken(ctx context.Context, name, id string) (bool, error) {
+	a, err := s.cluster.Read(ctx, ListQuery)
+	hasName := func(info fsm.DocumentInfo) bool {
+		d, listed := Decode(info)
+		return listed && d.Name == name && info.Name != id
+	}
+	return slices.ContainsFunc(a.Documents, hasName) || s.file.HasName(name, id), err
 }
 
 // RevokeCommand returns the command that revokes a key by removing its scopes.

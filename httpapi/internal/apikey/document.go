@@ -2,13 +2,10 @@ package apikey
 
 import (
 	"encoding/json"
-	"fmt"
 	"strings"
 	"sync/atomic"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/httpapi/internal/input"
-	"github.com/spoolraft/spoolraft/internal/jsonscan"
 )
 
 // Document is the form in which the cluster stores an API key. The cluster stores it under the key's
@@ -17,6 +14,9 @@ type Document struct {
 	Name         string   `json:"name"`
 	Scopes       []string `json:"scopes"`           // empty if the key is revoked
 	Spools       []string `json:"spools,omitempty"` // empty if the key may use all spools
+	Queues       []string `json:"queues,omitempty"` // see [reachOf]
+	Topics       []string `json:"topics,omitempty"`
+	ExpiresAtMs  int64    `json:"expiresAtMs,omitempty"`
 	CreatedAtMs  int64    `json:"createdAtMs"`
 	LastUsedAtMs int64    `json:"lastUsedAtMs,omitempty"`
 	InFile       bool     `json:"inFile,omitempty"` // The key is revoked, but a node's key file still lists it. Without this document, that node would accept the key again.
@@ -48,14 +48,19 @@ func keyOf(d fsm.DocumentInfo) (Digest, *Key) {
 	}
 	stored.revoked = len(stored.document.Scopes) == 0
 	stored.usedAtMs.Store(stored.document.LastUsedAtMs)
-	return digest, &Key{Scopes: stored.document.Scope(), Spools: stored.document.Spools, Label: stored.document.Name, Permit: permit, stored: stored}
+	terms := &stored.document
+	return digest, &Key{
+		Scopes: terms.Scope(), Spools: terms.Spools, Reach: reachOf(terms.Queues, terms.Topics), ExpiresAtMs: terms.ExpiresAtMs,
+		Label: terms.Name, Permit: permit, stored: stored,
+	}
 }
 
 // ListQuery reads the documents of all stored keys.
 var ListQuery = fsm.Query{Kind: fsm.QueryDocuments, Document: fsm.APIKeyDocument, Limit: fsm.MaxDocuments}
 
 // Decode parses the document in which the cluster stores an API key. It reports false if the key is
-// missing, revoked or otherwise unusable, for example because its list of spools is empty.
+// missing, revoked or otherwise unusable, for example because its list of spools is empty. An expired key
+// is still listed.
 func Decode(d fsm.DocumentInfo) (Document, bool) {
 	if _, k := keyOf(d); k.usable() {
 		return k.stored.document, true
@@ -67,77 +72,15 @@ func Decode(d fsm.DocumentInfo) (Document, bool) {
 // document still has that version.
 func (d Document) put(id string, version uint64) *fsm.Command {
 	text, _ := json.Marshal(d) // It cannot fail for strings and numbers.
-	return &fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.APIKeyDocument, Name: id, Version: version, Payload: string(text) + "\n"}
+	command := &fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.APIKeyDocument, Name: id, Version: version, Payload: string(text) + "\n"}
+	if olderNodesRefuseIt := d.ExpiresAtMs != 0 || reachOf(d.Queues, d.Topics) != nil; olderNodesRefuseIt {
+		command.Since = fsm.Results
+	}
+	return command
 }
 
 // Scope returns the key's scopes as a set, which is empty if this release does not know one of them.
 func (d Document) Scope() Scope {
 	scopes, _ := scopesOf(d.Scopes)
 	return scopes
-}
-
-var requestFields = []string{"name", "scopes", "spools"}
-
-// ParseRequest parses the body of a request that creates or changes a key. Its errors are complete
-// sentences that can be sent to the client.
-func ParseRequest(body string) (d Document, err error) {
-	err = input.Body(body, requestFields, func(field int, value string) error {
-		ok := true
-		switch requestFields[field] {
-		case "name":
-			d.Name, ok = jsonscan.Text(value)
-			ok = ok && validLabel(d.Name)
-		case "scopes":
-			d.Scopes, ok = jsonStrings(value)
-		case "spools":
-			d.Spools, ok = jsonStrings(value)
-			ok = ok && validSpools(d.Spools)
-		}
-		if !ok {
-			return fieldError(requestFields[field])
-		}
-		return nil
-	})
-	if err != nil {
-		return d, err
-	}
-	if d.Name == "" {
-		return d, fieldError("name")
-	}
-	scopes, ok := scopesOf(d.Scopes)
-	if !ok {
-		return d, fieldError("scopes")
-	}
-	if scopes&Backup != 0 {
-		return d, input.Errorf("Only a key in the nodes' key file can have the scope backup. Create one with spoolraft key create --file")
-	}
-	if lack := scopes.lacksCompany(); lack != "" {
-		return d, input.Errorf("The scope %s", lack)
-	}
-	d.Scopes = Names(scopes)
-	return d, nil
-}
-
-func fieldError(name string) error {
-	accepted := map[string]string{
-		"name":   fmt.Sprintf("1 to %d printable ASCII characters without spaces", maxLabelBytes),
-		"scopes": "a list of at least one of " + (AllScopes | Peek | Schedule).String(),
-		"spools": fmt.Sprintf("a list of 1 to %d spool names, or omitted to allow all spools", maxSpools),
-	}
-	return input.Errorf("The field %s must be %s", name, accepted[name])
-}
-
-// jsonStrings parses an array of strings.
-func jsonStrings(value string) (texts []string, ok bool) {
-	if jsonscan.Kind(value) != '[' {
-		return nil, false
-	}
-	for element := range jsonscan.Elements(value) {
-		text, ok := jsonscan.Text(element)
-		if !ok {
-			return nil, false
-		}
-		texts = append(texts, text)
-	}
-	return texts, true
 }

@@ -2,6 +2,7 @@ package apikey
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -25,7 +26,8 @@ type File struct{ current atomic.Pointer[keySet] }
 
 // Reload replaces the keys with those in text, which has one key on each line:
 //
-//	KEY [blocked] [scopes=send,receive,read,peek,schedule,admin,backup] [spools=NAME,...] [name=LABEL]
+//	KEY [blocked] [scopes=send,receive,read,peek,schedule,admin,backup] [spools=NAME,...]
+//	    [queues=PATTERN,...] [topics=PATTERN,...] [expires=TIME] [name=LABEL]
 //
 // KEY is the key itself, or "sha256:" followed by the key's digest in hexadecimal. A key without scopes
 // has all scopes, and a key without spools may use all spools. Stray text would therefore become a key
@@ -50,6 +52,7 @@ func (f *File) Reload(text io.Reader) (warning string, err error) {
 			return "", fmt.Errorf("line %d: this key already appears on an earlier line", number)
 		}
 		l.key.Permit = fsm.PermitOf(fsm.APIKeyDocument, l.digest.id(), 0)
+		l.key.Line = number
 		keys[l.digest] = l.key
 		if len(l.text) < minKeyBytes && warning == "" {
 			warning = fmt.Sprintf("line %d: a key of %d characters can be guessed: create a longer one with spoolraft key create, or remove the line if it is not a key", number, len(l.text))
@@ -67,6 +70,16 @@ func (f *File) Reload(text io.Reader) (warning string, err error) {
 	return warning, nil
 }
 
+// HasName reports whether a key of the file has this name and another id.
+func (f *File) HasName(name, id string) bool {
+	for digest, k := range *cmp.Or(f.current.Load(), &keySet{}) {
+		if k.Label == name && digest.id() != id {
+			return true
+		}
+	}
+	return false
+}
+
 // keyLine is one parsed line of a key file.
 type keyLine struct {
 	text   string // the first word, which is the key or its digest
@@ -75,7 +88,7 @@ type keyLine struct {
 }
 
 // glued matches an option that follows punctuation instead of a space.
-var glued = regexp.MustCompile(`(?i)[,:;|](blocked$|(scopes|spools|name)=)`)
+var glued = regexp.MustCompile(`(?i)[,:;|](blocked$|(scopes|spools|queues|topics|expires|name)=)`)
 
 // notAKey matches stray text that editors, spreadsheets and other file formats leave where a key is
 // expected. If a real key happens to match, the operator can write the key's digest instead.
@@ -89,7 +102,7 @@ var notAKey = regexp.MustCompile(`(?i)` + strings.Join([]string{
 }, "|"))
 
 // option matches an option such as scopes=send, which is valid only after a key.
-var option = regexp.MustCompile(`(?i)^(blocked$|(scopes|spools|name)=)`)
+var option = regexp.MustCompile(`(?i)^(blocked$|(scopes|spools|queues|topics|expires|name)=)`)
 
 func parseKeyLine(line string) (l keyLine, err error) {
 	words := strings.Fields(line)
@@ -129,6 +142,7 @@ func parseKeyLine(line string) (l keyLine, err error) {
 
 func parseKeyOptions(words []string) (*Key, error) {
 	entry := &Key{Scopes: AllScopes}
+	var queues, topics []string
 	seen := make(map[string]bool)
 	for i, w := range words {
 		name, value, _ := strings.Cut(w, "=")
@@ -151,13 +165,31 @@ func parseKeyOptions(words []string) (*Key, error) {
 			if entry.Spools = strings.Split(value, ","); !validSpools(entry.Spools) {
 				return nil, fmt.Errorf("spools= must be 1 to %d spool names, separated by commas without spaces", maxSpools)
 			}
+		case name == "queues":
+			if queues = strings.Split(value, ","); !validPatterns(queues, fsm.ValidName) {
+				return nil, patternsError(name)
+			}
+		case name == "topics":
+			if topics = strings.Split(value, ","); !validPatterns(topics, fsm.ValidTopicName) {
+				return nil, patternsError(name)
+			}
+		case name == "expires":
+			var ok bool
+			if entry.ExpiresAtMs, ok = parseExpiry(value); !ok {
+				return nil, errors.New("expires= must be a time such as 2027-06-30T00:00:00Z")
+			}
 		case name == "name":
 			if entry.Label = value; !validLabel(value) {
 				return nil, fmt.Errorf("name= must be 1 to %d printable ASCII characters without spaces", maxLabelBytes)
 			}
 		default:
-			return nil, fmt.Errorf("word %d must be blocked, scopes=LIST, spools=LIST or name=LABEL", i+2)
+			return nil, fmt.Errorf("word %d must be blocked, scopes=LIST, spools=LIST, queues=LIST, topics=LIST, expires=TIME or name=LABEL", i+2)
 		}
 	}
+	entry.Reach = reachOf(queues, topics)
 	return entry, nil
+}
+
+func patternsError(option string) error {
+	return fmt.Errorf("%s= must be 1 to %d names, or prefixes that end in *, separated by commas without spaces", option, maxPatterns)
 }

@@ -103,8 +103,12 @@ func scopesOf(names []string) (scopes Scope, ok bool) {
 type Key struct {
 	Blocked bool
 	Scopes  Scope
-	Spools  []string // nil if the key may use all spools
-	Label   string   // the key's name in logs, if it has one
+	Spools  []string   // nil if the key may use all spools
+	Reach   *fsm.Reach // nil if the key may use all queues and topics of its spools
+	Label   string     // the key's name in logs, if it has one
+	Line    int        // its line in the key file, or 0
+
+	ExpiresAtMs int64 // 0 if the key never expires
 
 	// Permit names the version of the key's document on which these permissions rest. For a key that is only in
 	// a file, it says that there is no such document.
@@ -135,11 +139,27 @@ func (k *Key) usable() bool {
 	return k != nil && k.Scopes != 0 && (k.Spools == nil || len(k.Spools) > 0)
 }
 
+// Works reports whether a request with k is authenticated.
+func (k *Key) Works() bool { return k.usable() && !k.Expired() }
+
+// SpansCluster reports whether the key may use what belongs to no spool, such as the cluster, API keys and channels.
+func (k *Key) SpansCluster() bool { return k.Spools == nil && k.Reach == nil }
+
+// reachOf returns nil if a key lists neither queues nor topics. A key that lists only one kind may use none of the other.
+func reachOf(queues, topics []string) *fsm.Reach {
+	if len(queues) == 0 && len(topics) == 0 {
+		return nil
+	}
+	return &fsm.Reach{Queues: queues, Topics: topics}
+}
+
 // within returns the permissions of an API key that is both listed in the key file (k) and stored in the
 // cluster (stored). The result allows only what both allow.
 func (k *Key) within(stored *Key) *Key {
 	both := *k
 	both.Scopes = k.Scopes.intersect(stored.Scopes)
+	both.Reach = k.Reach.Intersect(stored.Reach)
+	both.ExpiresAtMs = earlierExpiry(k.ExpiresAtMs, stored.ExpiresAtMs)
 	both.stored, both.Permit = stored.stored, stored.Permit
 	if both.Spools == nil {
 		both.Spools = stored.Spools
@@ -182,6 +202,7 @@ const (
 	maxKeyBytes   = 256
 	maxLabelBytes = 64
 	maxSpools     = 100 // the maximum number of spools that one key can list
+	maxPatterns   = 100 // the same for its queues, and for its topics
 )
 
 func validLabel(label string) bool {
@@ -190,4 +211,9 @@ func validLabel(label string) bool {
 
 func validSpools(names []string) bool {
 	return len(names) > 0 && len(names) <= maxSpools && !slices.ContainsFunc(names, func(s string) bool { return !fsm.ValidName(s) })
+}
+
+func validPatterns(patterns []string, validName func(string) bool) bool {
+	isInvalid := func(pattern string) bool { return !fsm.ValidPattern(pattern, validName) }
+	return len(patterns) > 0 && len(patterns) <= maxPatterns && !slices.ContainsFunc(patterns, isInvalid)
 }

@@ -26,7 +26,7 @@ type Cluster interface {
 // A failing method of [Store] returns one of these errors, a [WriteError], or the error of a failed
 // cluster read.
 var (
-	ErrUnknown   = errors.New("the API key is unknown or revoked")
+	ErrUnknown   = errors.New("the API key is unknown, revoked or expired")
 	ErrNotStored = errors.New("the cluster has no API key with this id")
 	ErrBusy      = errors.New("too many unknown API keys are being checked")
 )
@@ -89,6 +89,20 @@ func (s *Store) Sources() Sources { return Sources{s.file.current.Load(), s.stor
 
 func (s Sources) find(digest Digest) *Key { return combine(s.file.find(digest), s.stored.keys[digest]) }
 
+// all returns the usable keys.
+func (s Sources) all() keySet {
+	keys := maps.Clone(s.stored.keys)
+	maps.Copy(keys, *cmp.Or(s.file, &keySet{}))
+	for digest := range keys {
+		keys[digest] = s.find(digest)
+	}
+	maps.DeleteFunc(keys, func(_ Digest, k *Key) bool { return !k.usable() })
+	return keys
+}
+
+// Known returns what this node knows of a key, even if the key no longer works, or else nil.
+func (s *Store) Known(digest Digest) *Key { return s.Sources().find(digest) }
+
 // combine returns the permissions of a key, given its line in the key file and its document. Each may be nil.
 func combine(inFile, stored *Key) *Key {
 	if inFile != nil && stored != nil {
@@ -102,7 +116,7 @@ func combine(inFile, stored *Key) *Key {
 func (s *Store) Find(digest Digest) (*Key, error) {
 	known := s.Sources()
 	switch k := known.find(digest); {
-	case k.usable():
+	case k.Works():
 		return k, nil
 	case known.file.find(digest) == nil:
 		return s.findAtLeader(digest)
@@ -123,7 +137,7 @@ func (s *Store) FindCurrent(ctx context.Context, digest Digest) (*Key, error) {
 		keys[digest] = stored
 		s.cache.CompareAndSwap(known.stored, &cache{keys, known.stored.changed})
 	}
-	if k := combine(known.file.find(digest), stored); k.usable() {
+	if k := combine(known.file.find(digest), stored); k.Works() {
 		return k, nil
 	}
 	return nil, ErrUnknown
@@ -139,7 +153,7 @@ func (s *Store) findAtLeader(digest Digest) (*Key, error) {
 		return nil, ErrBusy
 	}
 	k, err := s.read(context.Background(), digest.id())
-	if err == nil && !k.usable() {
+	if err == nil && !k.Works() {
 		return nil, ErrUnknown
 	}
 	return k, err

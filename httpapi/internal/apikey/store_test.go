@@ -53,7 +53,8 @@ func TestLifeOfStoredKey(t *testing.T) {
 	masters.Replace([][]byte{[]byte("master")})
 	s, digest := NewStore(c, nil, masters), DigestOf("ops")
 	d, _ := ParseRequest(`{"name":"shop","scopes":["read","send"],"spools":["a","b"]}`)
-	command, created, err := s.PutCommand(t.Context(), someDigest, &d, time.UnixMilli(5))
+	change, err := s.Plan(t.Context(), someDigest, d, time.UnixMilli(5))
+	command, created := change.Command, change.Creates()
 	if want := `{"name":"shop","scopes":["send","read"],"spools":["a","b"],"createdAtMs":5}` + "\n"; err != nil || !created || command.Payload != want {
 		t.Fatalf("got %+v, %v, %v", command, created, err)
 	}
@@ -62,8 +63,8 @@ func TestLifeOfStoredKey(t *testing.T) {
 	if credential, err := s.FindCredential(id); err != nil || credential.Digest != digest {
 		t.Errorf("the credential of a new key was not found at the leader: %v", err)
 	}
-	if _, created, _ := s.PutCommand(t.Context(), someDigest, &d, time.UnixMilli(9)); created || d.CreatedAtMs != 5 {
-		t.Errorf("a second put created the key again: %+v", d)
+	if change, _ := s.Plan(t.Context(), someDigest, d, time.UnixMilli(9)); change.Creates() || change.Now.CreatedAtMs != 5 {
+		t.Errorf("a second put created the key again: %+v", change)
 	}
 	if found, err := s.Evict(t.Context()); found || err != nil {
 		t.Errorf("a valid key was evicted: %v", err)
@@ -123,7 +124,15 @@ func TestDocumentFields(t *testing.T) {
 	for i := range reflect.TypeFor[Document]().NumField() {
 		fields = append(fields, reflect.TypeFor[Document]().Field(i).Name)
 	}
-	if want := []string{"Name", "Scopes", "Spools", "CreatedAtMs", "LastUsedAtMs", "InFile"}; !slices.Equal(fields, want) {
-		t.Errorf("the fields are %v, of which every node knows %v", fields, want)
+	if want := []string{"Name", "Scopes", "Spools", "Queues", "Topics", "ExpiresAtMs", "CreatedAtMs", "LastUsedAtMs", "InFile"}; !slices.Equal(fields, want) {
+		t.Errorf("the fields are %v, of which this test knows %v", fields, want)
+	}
+	for _, d := range []Document{{Queues: []string{"q"}}, {Topics: []string{"t"}}, {ExpiresAtMs: 1}} {
+		if since := d.put(someDigest, 0).Since; since != fsm.Results {
+			t.Errorf("%+v needs the log version %d", d, since)
+		}
+	}
+	if since := (Document{Spools: []string{"s"}}).put(someDigest, 0).Since; since != 0 {
+		t.Errorf("a key that every node knows needs the log version %d", since)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// filePoll is how soon a watcher learns that the key file has changed.
+// filePoll is how soon a watcher learns that the key file has changed, or that its key has expired.
 const filePoll = time.Second
 
 // watchers holds the requests that wait for something else, and must end if their key loses a permission.
@@ -17,15 +17,16 @@ type watchers struct {
 }
 
 type watcher struct {
-	digest Digest
-	key    *Key
-	wake   func()
+	digest  Digest
+	key     *Key
+	current *Key // the latest version that covers key
+	wake    func()
 }
 
 // Watch calls wake, possibly more than once, if this node learns that a key has fewer permissions than k. The
 // function wake must not block. The caller must call stop once.
 func (s *Store) Watch(digest Digest, k *Key, wake func()) (stop func()) {
-	w, list := &watcher{digest, k, wake}, &s.watchers
+	w, list := &watcher{digest, k, k, wake}, &s.watchers
 	list.mu.Lock()
 	defer list.mu.Unlock()
 	now := s.Sources()
@@ -55,25 +56,29 @@ func (s *Store) notifyWatchers(seen Sources, empty <-chan struct{}) {
 		case <-time.After(filePoll):
 		}
 		list.mu.Lock()
-		if now := s.Sources(); now != seen {
-			seen = now
-			for w := range list.all {
+		now := s.Sources()
+		for w := range list.all {
+			if now != seen || w.current.Expired() {
 				w.check(now)
 			}
 		}
+		seen = now
 		list.mu.Unlock()
 	}
 }
 
 func (w *watcher) check(now Sources) {
-	if !now.find(w.digest).covers(w.key) {
+	k := now.find(w.digest)
+	if !k.covers(w.key) {
 		w.wake()
+		return
 	}
+	w.current = k
 }
 
 // covers reports whether k permits everything that other permits.
 func (k *Key) covers(other *Key) bool {
-	if !k.usable() || k.Blocked || other.Scopes&^k.Scopes != 0 {
+	if !k.Works() || k.Blocked || other.Scopes&^k.Scopes != 0 || !k.Reach.Covers(other.Reach) {
 		return false
 	}
 	lost := func(spool string) bool { return !slices.Contains(k.Spools, spool) }

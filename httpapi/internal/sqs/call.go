@@ -38,12 +38,21 @@ type Memory interface {
 	Reserve(q fsm.Query) error
 }
 
+// Guard keeps a call within the limit of its API key. Its errors wrap [fsm.ErrNotApplied].
+type Guard interface {
+	// Permits returns an error unless the caller may use a queue and a topic. Either may be empty.
+	Permits(queue, topic string) error
+	// Review returns an error if a command must not be proposed.
+	Review(command *fsm.Command) error
+}
+
 // Caller is the API key of a request.
 type Caller struct {
 	Digest [sha256.Size]byte
 	Name   string
-	Spools []string // the spools that the key may use, or nil for all spools
-	Admin  bool     // whether the key has the admin scope
+	Spools []string   // the spools that the key may use, or nil for all spools
+	Reach  *fsm.Reach // the queues and topics that it may use in them
+	Admin  bool       // whether the key has the admin scope
 }
 
 // Call is one authenticated request.
@@ -56,6 +65,7 @@ type Call struct {
 	Region   string // the region in the signature, or "" if the request has none
 	Trace    fsm.TraceContext
 	Sealer   fsm.Sealer
+	Guard    Guard
 	Memory   Memory // nil if there is no limit
 
 	Response wire.Response
@@ -135,6 +145,9 @@ func (c *Call) errorOf(r *fsm.Result, err error) *wire.Error {
 func (c *Call) do(command *fsm.Command) (fsm.Result, *wire.Error) {
 	command.Spool, command.Queue, command.Topic = c.Spool, c.Queue, c.Topic
 	c.proposed = true
+	if err := c.Guard.Review(command); err != nil {
+		return fsm.Result{}, wire.Unavailable(fsm.CauseOf(err))
+	}
 	result, err := c.adapter.Broker.Do(c.ctx, command)
 	return result, c.errorOf(&result, err)
 }
@@ -144,6 +157,7 @@ func (c *Call) read(q fsm.Query) (fsm.QueryResult, *wire.Error) { return c.readI
 
 func (c *Call) readIn(spool string, q fsm.Query) (fsm.QueryResult, *wire.Error) {
 	q.Spool = spool
+	q.Reach = c.Caller.Reach
 	if c.Memory != nil {
 		if err := c.Memory.Reserve(q); err != nil {
 			return fsm.QueryResult{}, wire.Unavailable(fsm.CauseOf(err))

@@ -8,7 +8,7 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
 )
 
-// locate sets the call's spool and its queue or topic, and checks that the caller may use the spool.
+// locate sets the call's spool and its queue or topic, and checks that the caller may use them.
 func (c *Call) locate() *wire.Error {
 	c.Spool = fsm.DefaultSpool
 	if own := c.Caller.Spools; len(own) > 0 && !slices.Contains(own, c.Spool) {
@@ -31,10 +31,21 @@ func (c *Call) locate() *wire.Error {
 	case bySubscriptionARN:
 		err = c.locateSubscription()
 	}
-	if err == nil && c.Caller.Spools != nil && !slices.Contains(c.Caller.Spools, c.Spool) {
+	switch {
+	case err != nil:
+		return err
+	case c.Caller.Spools != nil && !slices.Contains(c.Caller.Spools, c.Spool):
 		return errForeignSpool
 	}
-	return err
+	return c.checkReach()
+}
+
+// checkReach checks that the caller may use the call's queue and topic.
+func (c *Call) checkReach() *wire.Error {
+	if err := c.Guard.Permits(c.Queue, c.Topic); err != nil {
+		return wire.Unavailable(fsm.CauseOf(err))
+	}
+	return nil
 }
 
 // queuePath returns the request's path, or "" if it is the root.

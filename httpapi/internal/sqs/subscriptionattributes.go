@@ -113,7 +113,7 @@ func (c *Call) upgradeSubscriptions(t topic) {
 	own := c.Queue
 	for i := range t.Subscriptions {
 		s := &t.Subscriptions[i]
-		if !outdated(s) || isFIFO(s.Queue) == c.fifo() && !strings.Contains(s.Metadata, attrRedrive) {
+		if !outdated(s) || c.Caller.Reach != nil || isFIFO(s.Queue) == c.fifo() && !strings.Contains(s.Metadata, attrRedrive) {
 			continue
 		}
 		c.Queue = s.Queue

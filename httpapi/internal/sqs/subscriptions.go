@@ -27,7 +27,7 @@ func (c *Call) locateEndpoint() *wire.Error {
 		return invalid("A FIFO queue cannot subscribe to a standard SNS topic; use a FIFO topic")
 	}
 	c.Queue = strings.Clone(queue)
-	return nil
+	return c.checkReach()
 }
 
 func subscribe(c *Call) *wire.Error {

@@ -8,7 +8,7 @@ class Sent:
     """A stored message. `duplicate` means that an earlier request or attempt had stored one with its key.
 
     For a publish, `id` is the publish id and `copies` is the number of queues that it reached. It is None for a
-    repeat. An API key without the scope receive gets a `result_token`, with which it can wait for the message.
+    repeat. A queue that keeps results adds a `result_token`, with which the sender can wait for the message.
     """
 
     id: str

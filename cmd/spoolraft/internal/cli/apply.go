@@ -164,6 +164,9 @@ func (a *applier) readSpool(ctx context.Context, api *client.Client) (*apply.Spo
 	if err != nil {
 		return nil, err
 	}
+	if key.IsLimited() {
+		return nil, exit.Usagef("nothing was changed: the API key is limited to some queues and topics, so it cannot see the whole spool")
+	}
 	mayChange := slices.Contains(key.Scopes, "admin")
 	if !mayChange && !slices.Contains(key.Scopes, "peek") {
 		return nil, exit.Usagef("the API key cannot see quotas or the messages of schedules: use one with the scopes read and admin, or read and peek for a dry run")

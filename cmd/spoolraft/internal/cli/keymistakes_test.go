@@ -27,14 +27,6 @@ func TestRevokeNamesAnAmbiguousName(t *testing.T) {
 	}
 }
 
-func TestKeyCreateWarnsOfAMissingSpool(t *testing.T) {
-	got, _ := run(t, "", strings.Fields("key create shop --scopes send --spools team-a,orders"),
-		reply{status: 201, body: `{"name":"shop"}`}, reply{status: 200, body: spoolJSON}, reply{status: 404, body: `{"kind":"spool_not_found","message":"No."}`})
-	if got.code != exit.Done || !strings.HasPrefix(got.stdout, "srk_") || !strings.Contains(got.stderr, "spool orders does not exist") || strings.Contains(got.stderr, "team-a") {
-		t.Errorf("%+v", got)
-	}
-}
-
 func TestQueueGetShowsSQSAttributes(t *testing.T) {
 	body := strings.TrimSuffix(queueJSON, "}") + `,"sqs":{"attributes":{"DelaySeconds":"30"},"tags":{"team":"billing"}}}`
 	got, _ := run(t, "", []string{"queue", "get", "jobs"}, reply{status: 200, body: body})

@@ -99,7 +99,7 @@ func TestAWaitSaysHowToResume(t *testing.T) {
 	s.ok("queue create q --result-retention 1h")
 	s.exits(exit.Usage, "needs --wait", "", "send q x --wait-timeout 1s")
 	s.exits(exit.Usage, "one message", "x\n", "send q --lines --wait")
-	s.exits(exit.Unknown, "spoolraft find 1-1 --wait", "", "send q x --wait --wait-timeout 1s")
+	s.exits(exit.Unknown, `--wait" resumes the wait`, "", "send q x --wait --wait-timeout 1s")
 	if err := s.api.AckWithResult(t.Context(), s.lease("q"), "done"); err != nil {
 		t.Fatal(err)
 	}

@@ -120,7 +120,7 @@ func (c *Config) AddFlags(f *pflag.FlagSet) {
 	f.Uint64Var(&c.Quotas.MaxDedupKeys, "max-dedup-keys", 0, "deduplication key quota of the default spool, applied at bootstrap only (0: unlimited)")
 	f.TextVar((*logLevel)(&c.LogLevel), "log-level", logLevel(slog.LevelInfo), "minimum log `level`: debug, info, warn or error")
 	f.BoolVar(&c.AccessLog, "access-log", false, "log every API request, without keys, tokens or payloads")
-	f.BoolVar(&c.MetricsNames, "metrics-names", true, "include the names of spools, queues and channels in /metrics, which requires no API key")
+	f.BoolVar(&c.MetricsNames, "metrics-names", true, "include the names of spools, queues and channels in /metrics, which requires no API key; only a request with a key gets those of schedules")
 	f.BoolVar(&c.Pprof, "pprof", false, "serve Go's profiles at /debug/pprof/ of the API, to admin keys only")
 	f.BoolVar(&c.Faults, "faults", false, "enable fault injection for testing clients; never use it in production")
 	f.StringVar(&c.Queues, "queues", "", QueuesUsage)

@@ -52,7 +52,7 @@ var flagsByName = map[string]string{
 	"timeZone": "--time-zone", "everySeconds": "--every", "startAt": "--start", "endAt": "--end", "delaySeconds": "--delay", "deliverAt": "--deliver-at",
 	"leaseSeconds": "--lease", "waitSeconds": "--wait", "receiveKey": "--receive-key", "perGroup": "--per-group", "perSecond": "--per-second",
 	"attributes": "--attribute", "text": "--contains", "reason": "--with-reason", "reasonContains": "--reason-contains",
-	"delayMs": "--delay", "forMs": "--for", "firstOfKey": "--first-of-key", "perItem": "--per-item",
+	"expiresAt": "--expires", "delayMs": "--delay", "forMs": "--for", "firstOfKey": "--first-of-key", "perItem": "--per-item",
 
 	"Spooler-Delay-Seconds": "--delay", "Spooler-Deliver-At": "--deliver-at", "Spooler-Dedup-String": "--dedup-key", "Spooler-Dedup-Hash": "--dedup-hash",
 	"Spooler-Attributes": "--attribute", "Spooler-Group": "--group", "Spooler-Tenant": "--tenant", "Spooler-Priority": "--priority", "Spooler-Reason": "--reason",

@@ -55,9 +55,15 @@ func (c *request) noteChange(command *fsm.Command) *problem {
 	return p
 }
 
+// dropUnchanged leaves both sides of an update with the same names. A setting that the API omits becomes null.
 func (ch change) dropUnchanged() {
-	for name, was := range ch.before {
-		if reflect.DeepEqual(was, ch.after[name]) {
+	if ch.before == nil || ch.after == nil {
+		return
+	}
+	for _, name := range slices.AppendSeq(slices.Collect(maps.Keys(ch.before)), maps.Keys(ch.after)) {
+		was, now := ch.before[name], ch.after[name]
+		ch.before[name], ch.after[name] = was, now
+		if reflect.DeepEqual(was, now) {
 			delete(ch.before, name)
 			delete(ch.after, name)
 		}
@@ -227,6 +233,7 @@ func (ch change) hideContents(kind fsm.DocumentKind) {
 	for _, f := range []fieldSet{ch.before, ch.after} {
 		for name, value := range f {
 			switch {
+			case value == nil:
 			case kind == fsm.ScheduleDocument && (name == "payloadBase64" || name == "attributes"):
 				f[name] = hiddenValue
 			case kind == fsm.ChannelDocument || kind == fsm.ConnectorDocument:

@@ -16,10 +16,10 @@ import (
 
 // auditTrail is what a request notes only for the audit log.
 type auditTrail struct {
-	refused     bool     // whether it has presented credentials that do not work
-	overreached bool     // whether it has reached beyond the limit of its key, even with only one item
-	disclosed   []string // the schedules whose payloads it has shown, or the messages whose results it has shown
-	change      *change
+	refused   bool     // whether it has presented credentials that do not work
+	outside   string   // the last queue or topic beyond the limit of its key that it has reached, even with only one item
+	disclosed []string // the schedules whose payloads it has shown, or the messages whose results it has shown
+	change    *change
 }
 
 // audited reports whether the request belongs in the audit log.
@@ -32,7 +32,7 @@ func (c *request) audited() bool {
 
 func (c *request) isForbidden() bool {
 	isSQSRefusal := c.problem != nil && c.problem.sqs != nil && c.status == http.StatusForbidden
-	return c.overreached || isSQSRefusal || c.result() == problemForeignSpool.label() || c.problem == problemBlocked
+	return c.outside != "" || isSQSRefusal || c.result() == problemForeignSpool.label() || c.problem == problemBlocked
 }
 
 // readsContents reports whether the request asks for payloads or results, other than by a receive or a sender's own wait.
@@ -65,7 +65,8 @@ const (
 // auditsLeft counts the request toward its limit. It returns how many more such lines may follow, which is negative if
 // this one must be omitted.
 func (s *Server) auditsLeft(c *request, key *apikey.Key) int {
-	isRejected := c.status/100 == 4 || c.status == http.StatusServiceUnavailable || c.overreached
+	hasOnlyOverreached := c.outside != "" && len(c.disclosed) == 0
+	isRejected := c.status/100 == 4 || c.status == http.StatusServiceUnavailable || hasOnlyOverreached
 	switch {
 	case key == nil && s.rejectedAudits.seen("strangers") >= maxRejectedAudits:
 		return -1
@@ -171,7 +172,8 @@ func (l *auditLine) addSubject(c *request) {
 	l.text("spool", c.spool)
 	l.text("queue", queue)
 	l.text("topic", c.topic)
-	l.text("member", c.node)
+	l.text("outsideLimit", c.outside)
+	l.text("member", cmp.Or(c.node, c.query.to))
 	l.text("document", c.document)
 	if c.messageID.Message != 0 {
 		l.text("messageId", format.ID(c.messageID))

@@ -103,7 +103,7 @@ func TestADayOfSupport(t *testing.T) {
 		"messages_search,status:200,key:support,queue:orders,shown:[3-2]",
 		"inspect,status:200,key:support,queue:orders,messageId:3-2",
 		"wait,status:200,key:support,shown:[3-1]",
-		"inspect,status:403,key:support",
+		"inspect,status:403,key:support,outsideLimit:payroll",
 		"preview,status:200,keyLine:5,queue:payroll,messageId:4-1",
 		"queue_update,status:200,key:ops,queue:orders,before:{retentionSeconds:0},after:{retentionSeconds:60}",
 		"discard,status:204,key:ops,queue:orders,messageId:3-2",
@@ -138,10 +138,10 @@ func TestEveryChangeIsAuditedWithItsSettings(t *testing.T) {
 		"topic_create,status:201,key:ops,topic:t,after:{dedupWindowSeconds:9,requireMatch:false,subscriptions:{}}",
 		"topic_update,status:200,key:ops,topic:t,before:{dedupWindowSeconds:9},after:{dedupWindowSeconds:10}",
 		"subscribe,status:201,key:ops,queue:jobs,topic:t,after:{filterOn:attributes,snsEnvelope:false,unordered:false}",
-		"subscribe,status:200,key:ops,queue:jobs,topic:t,before:{},after:{filter:{a:[1]}}",
+		"subscribe,status:200,key:ops,queue:jobs,topic:t,before:{filter:null},after:{filter:{a:[1]}}",
 		"spool_update,status:200,key:ops,before:{maxQueues:0},after:{maxQueues:9}",
 		"schedule_put,status:201,key:ops,queue:jobs,document:s,after:{cron:@yearly,missed:latest,paused:false,payloadBase64:(hidden),queue:jobs,timeZone:UTC}",
-		"schedule_put,status:200,key:ops,queue:jobs,document:s,before:{cron:@yearly,payloadBase64:(hidden)},after:{attributes:(hidden),cron:@daily,payloadBase64:(hidden)}",
+		"schedule_put,status:200,key:ops,queue:jobs,document:s,before:{attributes:null,cron:@yearly,payloadBase64:(hidden)},after:{attributes:(hidden),cron:@daily,payloadBase64:(hidden)}",
 		"schedules_list,status:200,key:ops,shown:[s]",
 		"schedules_list,status:403,key:shop",
 		"schedule_pause,status:200,key:ops,document:s,shown:[s],before:{paused:false},after:{paused:true}",
@@ -150,6 +150,18 @@ func TestEveryChangeIsAuditedWithItsSettings(t *testing.T) {
 		"sqs_set_queue_attributes,status:200,key:ops,queue:q,before:{leaseTimeoutSeconds:30},after:{leaseTimeoutSeconds:7}",
 		"sqs_list_queues,status:403,refusedKey:expired,key:former",
 	)
+}
+
+func TestARefusedItemCannotHideARead(t *testing.T) {
+	r := newAuditRig(t)
+	r.as("all", "PUT", "/queues/orders", `{"resultRetentionSeconds":3600}`)
+	sent, _ := r.as("all", "POST", "/queues/orders/send", "x")
+	leased, _ := r.as("all", "POST", "/queues/orders/recv", "")
+	r.as("all", "POST", "/ack-with-result", "private", headerLease, leased(headerLease))
+	for range maxRejectedAudits + 1 {
+		r.as("support", "POST", "/wait", `{"items":[{"queue":"payroll","dedupString":"x"},{"id":"`+sent(headerMessageID)+`"}]}`)
+	}
+	r.wantLines(slices.Repeat([]string{"wait,status:200,key:support,outsideLimit:payroll,shown:[3-1]"}, maxRejectedAudits+1)...)
 }
 
 func TestAFloodOfWrongKeysHidesNoOtherLine(t *testing.T) {

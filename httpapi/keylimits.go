@@ -25,17 +25,15 @@ func problemOutsideLimit(kind, name string) *problem {
 
 // authorizeNames checks that the API key may use a queue and a topic. Either may be empty.
 func (c *request) authorizeNames(queue, topic string) *problem {
-	var p *problem
 	switch reach := c.key.Reach; {
 	case queue != "" && !reach.HasQueue(queue):
-		p = problemOutsideLimit("queue", queue)
+		c.outside = queue
+		return problemOutsideLimit("queue", queue)
 	case topic != "" && !reach.HasTopic(topic):
-		p = problemOutsideLimit("topic", topic)
-	default:
-		return nil
+		c.outside = topic
+		return problemOutsideLimit("topic", topic)
 	}
-	c.overreached = true
-	return p
+	return nil
 }
 
 // authorizeQueues is like [request.authorizeNames] for several queues.

@@ -49,17 +49,20 @@ func (c *request) queueKeepsResults() (bool, *problem) {
 	return result.Queues[0].Settings.ResultRetentionSeconds > 0, nil
 }
 
-// prepareSendTokens loads the sealer, because the response to a send may carry a token. A node that has none yet still
+// needsResultTokens reports whether the request's key can read the results of its sends only with result tokens.
+func (c *request) needsResultTokens() bool { return c.key.Scopes&ScopeReceive == 0 && c.topic == "" }
+
+// prepareSendTokens loads the sealer if the response to a send may need a token. A node that has none yet still
 // forwards the sends that need none.
 func (c *request) prepareSendTokens() *problem {
-	readsResultsByID := c.key.Scopes&ScopeReceive != 0
+	if mayNeedSealer := c.query.handle || c.needsResultTokens(); !mayNeedSealer {
+		return nil
+	}
 	switch loaded := c.loadSealer(); {
 	case loaded:
 		return nil
 	case c.query.handle:
 		return problemNoState
-	case readsResultsByID || c.topic != "":
-		return nil
 	}
 	keeps, p := c.queueKeepsResults()
 	if keeps {
@@ -71,7 +74,13 @@ func (c *request) prepareSendTokens() *problem {
 // resultTokenFor returns the result token of a stored send, or "" if it has none. Only the result knows whether
 // the queue keeps results, because this node's state may be out of date.
 func (c *request) resultTokenFor(r *fsm.Result) string {
-	if !r.Keeps || !c.hasSealer || c.topic != "" {
+	if !r.Keeps || c.topic != "" {
+		return ""
+	}
+	if !c.hasSealer {
+		c.loadSealer()
+	}
+	if !c.hasSealer {
 		return ""
 	}
 	return c.resultToken(r.ID)

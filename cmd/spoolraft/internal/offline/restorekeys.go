@@ -34,6 +34,8 @@ type storedKey struct {
 	Label       string   `json:"name"`
 	Scopes      []string `json:"scopes"`
 	Spools      []string `json:"spools"`
+	Queues      []string `json:"queues"`
+	Topics      []string `json:"topics"`
 	ExpiresAtMs int64    `json:"expiresAtMs"`
 	InFile      bool     `json:"inFile"` // only this revocation disables a key that a node's key file lists
 }
@@ -231,6 +233,9 @@ func (k storedKey) describe() string {
 	spools := "all spools"
 	if len(k.Spools) > 0 {
 		spools = "the spools " + strings.Join(k.Spools, ",")
+	}
+	if names := slices.Concat(k.Queues, k.Topics); len(names) > 0 {
+		spools = strings.Join(names, ",") + " in " + spools
 	}
 	return fmt.Sprintf("%s  %s of %s", key, strings.Join(k.Scopes, ","), spools)
 }

@@ -182,6 +182,8 @@ func TestKeysAtANodeThatIsBehind(t *testing.T) {
 	current.want(200, adminKey, "PUT /v1/channels/enqueues", `{"steps": [{"enqueue": {"queue": "q"}}]}`)
 	current.want(200, adminKey, "PUT /v1/channels/calls", `{"steps": [{"http": {"url": "`+server+`"}}]}`)
 
+	current.want(201, adminKey, "PUT /v1/spools/other", "{}")
+	named := func(name string) string { return strings.Replace(everything, `"k"`, `"`+name+`"`, 1) }
 	// A node remembers what the leader said about a key, so each request has a key of its own.
 	eachKey := func(change string, use func(key string, i int)) {
 		for i := range requests {
@@ -189,17 +191,17 @@ func TestKeysAtANodeThatIsBehind(t *testing.T) {
 		}
 	}
 	for _, change := range []string{"revoked", "narrowed", "renamed"} {
-		eachKey(change, func(key string, _ int) { current.want(201, adminKey, "PUT "+keyPath(key), everything) })
+		eachKey(change, func(key string, _ int) { current.want(201, adminKey, "PUT "+keyPath(key), named(key)) })
 	}
 	behind := apiOf(t, member, freeze(member))
 	eachKey("revoked", func(key string, _ int) { current.want(204, adminKey, "DELETE "+keyPath(key), "") })
 	eachKey("narrowed", func(key string, _ int) {
-		current.want(200, adminKey, "PUT "+keyPath(key), strings.Replace(everything, "]", `], "spools": ["other"]`, 1))
+		current.want(200, adminKey, "PUT "+keyPath(key), strings.Replace(named(key), "]", `], "spools": ["other"]`, 1))
 	})
 	eachKey("renamed", func(key string, _ int) {
-		current.want(200, adminKey, "PUT "+keyPath(key), strings.Replace(everything, `"k"`, `"renamed"`, 1))
+		current.want(200, adminKey, "PUT "+keyPath(key), named("now-"+key))
 	})
-	current.want(201, adminKey, "PUT "+keyPath(fileKey), everything)
+	current.want(201, adminKey, "PUT "+keyPath(fileKey), named("in-file"))
 	current.want(204, adminKey, "DELETE "+keyPath(fileKey), "")
 
 	before := contents(t, member)

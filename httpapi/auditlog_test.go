@@ -119,6 +119,7 @@ func TestEveryChangeIsAuditedWithItsSettings(t *testing.T) {
 	r.as("ops", "PUT", "/queues/jobs", `{"maxRetries":2}`)
 	r.as("ops", "PATCH", "/queues/missing", `{"maxRetries":2}`)
 	r.as("ops", "PUT", "/topics/t", `{"dedupWindowSeconds":9}`)
+	r.as("ops", "PUT", "/topics/t", `{"dedupWindowSeconds":9}`)
 	r.as("ops", "PATCH", "/topics/t", `{"dedupWindowSeconds":10}`)
 	r.as("ops", "PUT", "/topics/t/subscriptions/jobs", `{}`)
 	r.as("ops", "PUT", "/topics/t/subscriptions/jobs", `{"filter":{"a":[1]}}`)
@@ -136,6 +137,7 @@ func TestEveryChangeIsAuditedWithItsSettings(t *testing.T) {
 		"queue_create,status:201,key:ops,queue:jobs,after:{maxRetries:2}",
 		"queue_update,status:404,key:ops,queue:missing",
 		"topic_create,status:201,key:ops,topic:t,after:{dedupWindowSeconds:9,requireMatch:false,subscriptions:{}}",
+		"topic_create,status:200,key:ops,topic:t",
 		"topic_update,status:200,key:ops,topic:t,before:{dedupWindowSeconds:9},after:{dedupWindowSeconds:10}",
 		"subscribe,status:201,key:ops,queue:jobs,topic:t,after:{filterOn:attributes,snsEnvelope:false,unordered:false}",
 		"subscribe,status:200,key:ops,queue:jobs,topic:t,before:{filter:null},after:{filter:{a:[1]}}",

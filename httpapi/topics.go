@@ -117,6 +117,7 @@ func createTopic(c *request) *problem {
 		return p
 	}
 	if result.Code == fsm.CodeDuplicate {
+		c.change = nil
 		return c.respondWithTopic(http.StatusOK, result.Topic)
 	}
 	if first != nil {

@@ -195,7 +195,13 @@ var sized = map[string]func(n int) request{
 	"Channel delivery body": func(n int) request { return post("/v1/channels/deliveries/deliver", strings.Repeat("x", n)) },
 	"API key name":          func(n int) request { return put(keyPath(0), `{"name":"`+strings.Repeat("k", n)+`","scopes":["read"]}`) },
 	"Spools per API key": func(n int) request {
-		return put(keyPath(0), `{"name":"k","scopes":["read"],"spools":`+array(n, `"s"`)+`}`)
+		return put(keyPath(0), `{"name":"k","scopes":["read"],"spools":`+array(n, `"default"`)+`}`)
+	},
+	"Queues per API key": func(n int) request {
+		return put(keyPath(0), `{"name":"k","scopes":["read"],"queues":`+array(n, `"q"`)+`}`)
+	},
+	"Topics per API key": func(n int) request {
+		return put(keyPath(0), `{"name":"k","scopes":["read"],"topics":`+array(n, `"t"`)+`}`)
 	},
 }
 
@@ -282,7 +288,7 @@ var counted = map[string]struct {
 	"Spools per cluster":             {7, func(n int) request { return put(fmt.Sprint("/v1/spools/s", n), "") }},
 	"Topics per cluster":             {2, func(n int) request { return put(fmt.Sprint(topicPath, n), "") }},
 	"Subscriptions per topic":        {1, func(n int) request { return put(fmt.Sprint(topicPath, "/subscriptions/subscriber", n), "") }},
-	"API keys stored in the cluster": {1, func(n int) request { return put(keyPath(n), `{"name":"k","scopes":["read"]}`) }},
+	"API keys stored in the cluster": {1, func(n int) request { return put(keyPath(n), fmt.Sprintf(`{"name":"k%d","scopes":["read"]}`, n)) }},
 	"Channels per cluster": {3 + deepest, func(n int) request {
 		return put(fmt.Sprint("/v1/channels/c", n), `{"steps":[`+enqueue+`]}`)
 	}},

@@ -14,6 +14,10 @@ type features map[string]func(*testing.T, *api.Client) error
 
 // newFeatures need a later log version than that of the latest release. After a release, they move to releasedFeatures.
 var newFeatures = features{
+	"limited key": func(t *testing.T, c *api.Client) error {
+		_, err := c.PutKey(t.Context(), api.Key{ID: api.KeyID("limited"), Name: "limited", Scopes: []string{"read"}, Queues: []string{"orders"}})
+		return err
+	},
 	"result": func(t *testing.T, c *api.Client) error {
 		ctx := t.Context()
 		_, err := c.CreateQueue(ctx, "exports", api.Settings{ResultRetentionSeconds: new(3600)})
@@ -238,7 +242,7 @@ func opens(j api.Job) func(*testing.T, *api.Client) error {
 }
 
 func subscribes(o api.SubscribeOptions) func(*testing.T, *api.Client) error {
-	o.RemoveFilter = o.Filter == nil // An earlier feature may have set one.
+	o.Replace = true // An earlier feature may have set other options.
 	return func(t *testing.T, c *api.Client) error {
 		_, _ = c.CreateTopic(t.Context(), "events", api.TopicSettings{})
 		_, err := c.Subscribe(t.Context(), "events", "features", o)

@@ -74,7 +74,7 @@ func TestResults(t *testing.T) {
 	b.screenshot("only-results")
 	b.press("Delete queue")
 	b.shows("dialog", `Delete queue exports`)
-	b.await("no draining", `!document.querySelector('[name=drain]')`)
+	b.see("deletes the results of the last 1d")
 	b.write("", kb.Escape)
 	b.press("Finished")
 	b.see("Failed messages that are still in the queue are not here")

@@ -144,10 +144,10 @@ func exactFilter(t *testing.T, b *browser, c *client.Client) {
 	b.open("#/messages?find=TRANS", "Matching topics")
 	b.open("#/messages?find=transfers", "Filtered out")
 	b.pressIn("ledger", "Edit")
-	b.replace("filter", `{"$tenant":["a b"]}`)
+	b.replace("filter", `{"tenant":["acme"]}`)
 	b.click("dialog button.main")
 	b.see("Check the subscription of ledger.")
-	b.see(`attributes {"$tenant":["a b"]}`)
+	b.see(`attributes {"tenant":["acme"]}`)
 
 	b.pressIn("ledger", "Unsubscribe")
 	b.click("dialog button.main")

@@ -8,7 +8,7 @@ import spoolraft
 RIGHT = {"SPOOLER_API": "http://unused.invalid", "SPOOLER_KEY": "k", "SPOOLER_SPOOL": "s"}
 
 
-def typos(name):
+def typos(name: str) -> list[str]:
     found = {name.replace("SPOOLER", "SPOOLRAFT"), name.lower()}
     for i, here in enumerate(name):
         before, after = name[:i], name[i + 1 :]
@@ -22,7 +22,7 @@ def typos(name):
 
 
 @pytest.mark.parametrize("name", RIGHT)
-def test_every_near_miss_of_a_variable_is_refused(name, monkeypatch):
+def test_every_near_miss_of_a_variable_is_refused(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     for other, value in RIGHT.items():
         monkeypatch.setenv(other, value)
     monkeypatch.delenv(name)
@@ -34,14 +34,14 @@ def test_every_near_miss_of_a_variable_is_refused(name, monkeypatch):
             spoolraft.Client(RIGHT["SPOOLER_API"], "k", spool="s").close()
 
 
-def test_the_variables_of_a_node_are_no_mistakes(monkeypatch):
+def test_the_variables_of_a_node_are_no_mistakes(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("SPOOLER_KEY", raising=False)
     monkeypatch.setenv("SPOOLRAFT_KEYS", "/etc/spoolraft/keys")
     with pytest.raises(ValueError, match="no API key"):
         spoolraft.Client(RIGHT["SPOOLER_API"])
 
 
-def test_an_edit_loses_nothing_unasked(spool: Spool):
+def test_an_edit_loses_nothing_unasked(spool: Spool) -> None:
     client = spool.client
     client.create_queue("kept", dedupWindowSeconds=60)
     client.create_topic("t")
@@ -60,7 +60,7 @@ def test_an_edit_loses_nothing_unasked(spool: Spool):
         edit(True)
 
 
-def test_an_explicit_empty_value_is_no_omission(spool: Spool):
+def test_an_explicit_empty_value_is_no_omission(spool: Spool) -> None:
     client = spool.client
     client.create_topic("t")
     client.subscribe("t", "q", sns_envelope=True, unordered=True)
@@ -70,6 +70,6 @@ def test_an_explicit_empty_value_is_no_omission(spool: Spool):
     assert not {"priority", "delaySeconds", "attributes"} & changed.keys()
 
 
-def test_a_batch_of_strings_says_what_it_needs(spool: Spool):
+def test_a_batch_of_strings_says_what_it_needs(spool: Spool) -> None:
     with pytest.raises(TypeError, match=r"Message\(payload\), not str"):
         spool.client.send_batch("q", ["a", "b"])

@@ -4942,7 +4942,7 @@ components:
     KeyScopes: { type: array, minItems: 1, items: { type: string, enum: [send, receive, read, admin] } }
     KeyExtraScopes: { type: array, items: { type: string }, description: "The scopes that `scopes` cannot list, which are `peek` and `schedule`." }
     KeySpools: { type: array, minItems: 1, maxItems: 100, items: { $ref: "#/components/schemas/Name" }, description: The spools that the API key may use. Absent if it may use all. }
-    KeyPatterns: { type: [array, "null"], maxItems: 100, items: { type: string }, description: "Names, and prefixes that end in `*`. A key with `queues` or `topics` can use no other queue or topic." }
+    KeyPatterns: { type: [array, "null"], maxItems: 100, items: { type: string }, description: "Names, and prefixes that end in `*`. A request must list at least one. A key with `queues` or `topics` can use no other queue or topic." }
     KeyExpiresAt: { type: [string, "null"], format: date-time, description: When the API key stops working. Absent if it never does. }
     Key:
       type: object

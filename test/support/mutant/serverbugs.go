@@ -483,7 +483,7 @@ var ServerBugs = []Bug{{
 }, {
 	Name: "stale-filters-believed", Breaks: "after a stale route, a node takes the new version of the filters but keeps their old content",
 	Rules: []string{"routing"},
-	Edits: []Edit{{"cluster/internal/publish/router.go", "return r.load(ctx, r.cfg.Read, spool, topic)", `if BUG { old, _ := r.localFilters(ctx, spool, topic); f, err := r.load(ctx, r.cfg.Read, spool, topic); if old != nil && f != nil { f = &filters{version: f.version, all: old.all} }
+	Edits: []Edit{{"cluster/internal/publish/router.go", "return r.load(ctx, r.cfg.Read, spool, topic)", `if BUG { old, _ := r.filters(ctx, fromLocal, spool, topic); f, err := r.load(ctx, r.cfg.Read, spool, topic); if old != nil && f != nil { f = &filters{version: f.version, all: old.all} }
 			return f, err }
 			OLD`}},
 }, {

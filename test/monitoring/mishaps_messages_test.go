@@ -8,7 +8,7 @@ import (
 )
 
 var scheduleAndBackupMishaps = []mishap{
-	{"missed-ticks", "SpoolraftScheduleBlocked", `schedule="missed-ticks", outcome="dropped"`, func(s scene) {
+	{"missed-ticks", "SpoolraftScheduleBlocked", `spool="missed-ticks", schedule="", outcome="dropped"`, func(s scene) {
 		_, err := s.client.PutSchedule(s.t.Context(), s.name, client.ScheduleSettings{EverySeconds: 60, Queue: "orders"})
 		must(s.t, err)
 		s.node.Kill() // This resets the node's counters, so this mishap comes first.

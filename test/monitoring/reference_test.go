@@ -32,14 +32,14 @@ func documented(t *testing.T) map[string]string {
 	return all
 }
 
-// gaugeAt is like [server.exported] for one gauge, but reads a node itself, because Prometheus drops empty labels.
-func gaugeAt(t *testing.T, node *parts.Node, name string) string {
+// shapeAt is like [server.exported] for one metric, but reads a node itself, because Prometheus drops empty labels.
+func shapeAt(t *testing.T, node *parts.Node, name string) string {
 	response, err := http.Get(node.URL + "/metrics")
 	must(t, err)
 	defer response.Body.Close()
 	page, err := io.ReadAll(response.Body)
 	must(t, err)
-	shape := "gauge"
+	shape := string(regexp.MustCompile("# TYPE " + name + ` (\w+)`).FindSubmatch(page)[1])
 	sample := regexp.MustCompile("(?m)^" + name + "{.*}").Find(page)
 	for _, label := range regexp.MustCompile(`(\w+)="`).FindAllSubmatch(sample, -1) {
 		shape += " " + string(label[1])
@@ -121,7 +121,10 @@ func TestMetricsReference(t *testing.T) {
 		return nil
 	})
 	for _, name := range []string{"spoolraft_full_holder_bytes", "spoolraft_full_holder_items"} {
-		got[name] = gaugeAt(t, full[0], name)
+		got[name] = shapeAt(t, full[0], name)
+	}
+	for _, name := range []string{"spoolraft_schedule_blocked", "spoolraft_schedule_last_tick_timestamp_seconds", "spoolraft_schedule_ticks_total"} {
+		got[name] = shapeAt(t, nodes[0], name)
 	}
 	for name, shape := range got {
 		if want[name] != shape {

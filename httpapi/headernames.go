@@ -57,7 +57,7 @@ func (takes headerSet) has(name string) bool {
 func (c *request) rejectUnknownHeaders() *problem {
 	unknown := ""
 	for name := range c.r.Header {
-		isUnknown := !c.op.headers.has(name) && c.isMeantForUs(name)
+		isUnknown := !isRoutine(name) && !c.op.headers.has(name) && c.isMeantForUs(name)
 		if isUnknown && (unknown == "" || name < unknown) {
 			unknown = name
 		}
@@ -71,6 +71,15 @@ func (c *request) rejectUnknownHeaders() *problem {
 	}
 	return &problem{status: 400, kind: "unknown_header", details: map[string]any{"header": unknown},
 		message: "This request does not accept the header " + unknown + ", so nothing was changed. " + advice}
+}
+
+// isRoutine spares the headers of nearly every request the search for a near miss, which takes a microsecond for each.
+func isRoutine(name string) bool {
+	switch name {
+	case "Authorization", "Content-Length", "Content-Type", "Accept", "Accept-Encoding", "User-Agent", "Connection", "Prefer", "Traceparent":
+		return true
+	}
+	return false
 }
 
 func (c *request) isMeantForUs(name string) bool {

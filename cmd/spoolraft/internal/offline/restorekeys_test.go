@@ -157,7 +157,7 @@ func checkRestoredKey(t *testing.T, inBackup, inData string, state dataState, fl
 	if read == revokedKey || inBackup == wideKey && read != noKey && state != older {
 		want = read
 	}
-	line, valid := map[string]string{wideKey: "shop  send,read of all spools\n", narrowKey: "shop  send of the spools eu\n"}[want]
+	line, valid := map[string]string{wideKey: "shop  send,read of all spools\n", narrowKey: "shop  send of orders in the spools eu\n"}[want]
 	vouched := state == intact && read != noKey
 	if valid && !vouched && flag == "--with-keys=false" {
 		for _, part := range []string{"nothing was restored", "\n  000000000000  " + line, "--with-keys", "--without-keys"} {

@@ -25,7 +25,7 @@ func sendBatch(c *request) *problem {
 	if p := c.completeItems(items); p != nil {
 		return p
 	}
-	if p := c.refuseLosses(func() (lossesJSON, *problem) { return c.lossesOfSends(items), nil }); p != nil {
+	if p := c.refuseLosses(func() (lossesJSON, *problem) { return c.lossesOfSends(items) }); p != nil {
 		return p
 	}
 	call, p := c.readCall(len(items))

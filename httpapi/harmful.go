@@ -35,9 +35,7 @@ func (c *request) checkDeadLetterQueue(name string) *problem {
 func (c *request) checkQueueSettings(patch *fsm.Patch) *problem {
 	p := c.checkDeadLetterQueue(patch.To.DeadLetterQueue)
 	if p == nil && patch.To.Coalesce != 0 {
-		if source := c.sourceOfDeadLetters(); source != "" {
-			p = badRequest("The queue %s would get the dead letters of %s, so it must not coalesce", c.queue, source)
-		}
+		p = c.checkGetsNoDeadLetters()
 	}
 	if p == nil || p.status != http.StatusBadRequest {
 		return p
@@ -54,19 +52,23 @@ func (c *request) checkQueueSettings(patch *fsm.Patch) *problem {
 	return p
 }
 
-// sourceOfDeadLetters names a queue or a topic whose dead letters go to the request's queue, or returns "".
-func (c *request) sourceOfDeadLetters() string {
+// checkGetsNoDeadLetters refuses to let the request's queue coalesce if a queue or a topic sends it dead letters.
+func (c *request) checkGetsNoDeadLetters() *problem {
+	if p := c.catchUp(); p != nil {
+		return p
+	}
+	const refusal = "The queue %s would get the dead letters of the %s %s, so it must not coalesce"
 	for q := range c.localQueues(nil) {
 		if q.Settings.DeadLetterQueue == c.queue {
-			return "the queue " + q.Name
+			return badRequest(refusal, c.queue, "queue", q.Name)
 		}
 	}
 	for topic, s := range c.localSubscriptions(c.queue) {
 		if s.DeadLetterQueue == c.queue {
-			return "the topic " + topic
+			return badRequest(refusal, c.queue, "topic", topic)
 		}
 	}
-	return ""
+	return nil
 }
 
 // checkSubscription refuses the harmful settings that a subscription does not have already.
@@ -147,6 +149,9 @@ func (c *request) storedHarms(names []string) (harms []harm) {
 func (c *request) checkScheduleIsReadable(d *schedule.Definition) *problem {
 	if d.Topic == "" {
 		return nil
+	}
+	if p := c.catchUp(); p != nil {
+		return p
 	}
 	for _, s := range subscriptionsIn(c.readLocal(fsm.Query{Kind: fsm.QueryTopic, Topic: d.Topic})) {
 		if d.IsUnreadableFor(s.Subscription) {

@@ -6,8 +6,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// This file goes through the queues and subscriptions of the request's spool. It reads this node's own state, which may be
-// out of date, because a large spool would need many requests to the leader.
+// This file goes through the queues and subscriptions of the request's spool. It reads this node's own state, because a
+// large spool would need many requests to the leader. A caller that decides anything from it calls [request.catchUp] first.
 
 // readLocal returns an empty result if the node has no state.
 func (c *request) readLocal(q fsm.Query) fsm.QueryResult {

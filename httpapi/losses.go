@@ -105,6 +105,9 @@ func (c *request) lossesOfJob(job *fsm.JobOrder) (lossesJSON, *problem) {
 			targets = append(targets, job.To)
 		}
 	case job.ToOrigin:
+		if p := c.catchUp(); p != nil {
+			return lossesJSON{}, p
+		}
 		for q := range c.localQueues(nil) {
 			if q.Settings.DeadLetterQueue == c.queue && q.Settings.Coalesce != 0 {
 				targets = append(targets, q.Name)
@@ -120,9 +123,12 @@ func (c *request) lossesOfJob(job *fsm.JobOrder) (lossesJSON, *problem) {
 }
 
 // lossesOfSends returns the losses of messages with groups that can reach queues that coalesce.
-func (c *request) lossesOfSends(items []batch.Send) lossesJSON {
+func (c *request) lossesOfSends(items []batch.Send) (lossesJSON, *problem) {
 	if !slices.ContainsFunc(items, func(s batch.Send) bool { return s.Envelope.Group() != "" }) {
-		return lossesJSON{}
+		return lossesJSON{}, nil
+	}
+	if p := c.catchUp(); p != nil {
+		return lossesJSON{}, p
 	}
 	targets := []string{c.queue}
 	if c.topic != "" {
@@ -130,7 +136,7 @@ func (c *request) lossesOfSends(items []batch.Send) lossesJSON {
 			targets = append(targets, s.Queue)
 		}
 	}
-	return lossesJSON{Update: loss.OfMove(slices.DeleteFunc(targets, func(queue string) bool { return !c.coalesces(queue) }))}
+	return lossesJSON{Update: loss.OfMove(slices.DeleteFunc(targets, func(queue string) bool { return !c.coalesces(queue) }))}, nil
 }
 
 // LossSettings returns what decides the losses of a queue in a spool with the given maximum retention.

@@ -1,10 +1,13 @@
 package httpapi
 
 import (
+	"context"
 	"encoding/json"
 	"maps"
 	"strings"
 	"testing"
+
+	"github.com/spoolraft/spoolraft/fsm"
 )
 
 func TestAChangeWithLossesIsRefusedOnRequest(t *testing.T) {
@@ -70,6 +73,52 @@ func TestAReplacementCannotOmitAnyStoredField(t *testing.T) {
 			if status, body := put(field); status != 200 {
 				t.Errorf("without %s and the preference: %s", field, body)
 			}
+		}
+	}
+}
+
+// behindBroker is a follower whose own copy is empty until it is told to catch up.
+type behindBroker struct {
+	*localBroker
+	isCurrent bool
+}
+
+func (b *behindBroker) CatchUp(context.Context) error {
+	b.isCurrent = true
+	return nil
+}
+
+func (b *behindBroker) ReadStale(ctx context.Context, q fsm.Query) (fsm.QueryResult, error) {
+	if !b.isCurrent {
+		return fsm.QueryResult{}, nil
+	}
+	return b.localBroker.ReadStale(ctx, q)
+}
+
+func (b *behindBroker) QueueSettings(spool, queue string) fsm.Settings {
+	if !b.isCurrent {
+		return fsm.DefaultSettings()
+	}
+	return b.localBroker.QueueSettings(spool, queue)
+}
+
+func TestALaggingNodeRefusesTheSameLosses(t *testing.T) {
+	s, b := newCoalescingServer(t)
+	wantStatus(t, do(s, "PUT", eventsTopic+"/subscriptions/unique", `{"filterOn":"payload","filter":{"n":[1]}}`), 201)
+	wantStatus(t, do(s, "PUT", spoolURL+"/queues/spare", "{}"), 201)
+	wantStatus(t, do(s, "PATCH", testQueue, `{"deadLetterQueue":"spare"}`), 200)
+	wantStatus(t, do(s, "DELETE", spoolURL+"/queues/spare?mode=force", ""), 202)
+	const grouped = `{"items":[{"payload":"{}","group":"g"}]}`
+	for _, tt := range []struct{ method, path, body, why string }{
+		{"POST", uniqueQueue + "/send-batch", grouped, "would_lose"},
+		{"POST", eventsTopic + "/publish-batch", grouped, "would_lose"},
+		{"PUT", spoolURL + "/queues/dead/jobs/back", `{"action":"move","toOrigin":true}`, "would_lose"},
+		{"PUT", spoolURL + "/schedules/s", `{"cron":"@yearly","topic":"events","payload":"text"}`, "unreadable_payload"},
+		{"PUT", spoolURL + "/queues/spare", `{"coalesce":"throttle","deadLetterQueue":"dead"}`, "must not coalesce"},
+	} {
+		lagging := newTestServer(t, &behindBroker{localBroker: b})
+		if w := do(lagging, tt.method, tt.path, tt.body, "Prefer", preferNoLoss); !strings.Contains(w.Body.String(), tt.why) {
+			t.Errorf("%s got %d, want %q: %s", tt.path, w.Code, tt.why, w.Body)
 		}
 	}
 }

@@ -220,7 +220,7 @@ func (c *request) afterSleep(err error) *problem {
 	return nil
 }
 
-// catchUp makes the statuses that this node reads from now on linearizable.
+// catchUp makes the reads of this node's own state linearizable from now on.
 func (c *request) catchUp() *problem {
 	ctx, cancel := context.WithTimeout(c.permitted(context.Background()), brokerTimeout)
 	defer cancel()

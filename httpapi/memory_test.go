@@ -173,6 +173,9 @@ func TestStalledUploads(t *testing.T) {
 					}()
 					synctest.Wait()
 				}
+				// Each upload can hold the key's share for a second. A send that began at the same instant could reach
+				// its deadline just as the fourth is interrupted.
+				time.Sleep(time.Millisecond) // This is virtual time.
 				payload, begun := strings.Repeat("x", 200_000), time.Now()
 				wantStatus(t, do(s, "POST", testQueue+"/send", payload, "Authorization", "Bearer other-key"), 201)
 				batch, status := upload(s, newRequest("POST", testQueue+"/send-batch", "", header{"Authorization", "Bearer other-key"}), -1)

@@ -197,3 +197,20 @@ func TestAFloodOfWrongKeysHidesNoOtherLine(t *testing.T) {
 		}
 	})
 }
+
+// The other tests leave out the routine fields, on which the users' log queries depend.
+func TestWholeAuditLines(t *testing.T) {
+	r := newAuditRig(t)
+	setup := r.log.String()
+	r.as("shop", "DELETE", "/queues/orders?mode=force", "")
+	r.as("ops", "DELETE", "/v1/cluster/nodes/n3", "")
+	const remote = `"remote":"192.0.2.1:1234",`
+	want := []string{
+		`"operation":"queue_delete","status":403,"outcome":"forbidden",` + remote + `"key":"shop"}`,
+		`"operation":"cluster_remove","status":204,"outcome":"ok",` + remote + `"key":"ops","member":"n3"}`,
+	}
+	lines := strings.Split(strings.TrimSpace(strings.TrimPrefix(r.log.String(), setup)), "\n")
+	if !slices.EqualFunc(lines, want, strings.HasSuffix) {
+		t.Errorf("the audit log has\n%s\nwant\n%s", r.log.String(), strings.Join(want, "\n"))
+	}
+}

@@ -120,7 +120,14 @@ func TestQueryRules(t *testing.T) {
 		}
 		w := do(newTestServer(t, b), test.method, test.target, "", h...)
 		_, asked := b.asked()
-		if test.ok != (w.Code < 300) || test.ok != (asked > 0) {
+		wantAsked := 0
+		if test.ok {
+			wantAsked = 1
+		}
+		if test.ok && test.method == "DELETE" {
+			wantAsked = 2 // The audit log first reads what is deleted.
+		}
+		if test.ok != (w.Code < 300) || asked != wantAsked {
 			t.Errorf("%s %.80s: %d, asked %d: %s", test.method, test.target, w.Code, asked, w.Body)
 		}
 		if !test.ok {

@@ -75,6 +75,7 @@ func TestResults(t *testing.T) {
 	b.press("Delete queue")
 	b.shows("dialog", `Delete queue exports`)
 	b.see("deletes the results of the last 1d")
+	b.await("the offer to drain", `!!document.querySelector('[name=drain]')`)
 	b.write("", kb.Escape)
 	b.press("Finished")
 	b.see("Failed messages that are still in the queue are not here")

@@ -99,10 +99,13 @@ func TestAWaitSaysHowToResume(t *testing.T) {
 	s.ok("queue create q --result-retention 1h")
 	s.exits(exit.Usage, "needs --wait", "", "send q x --wait-timeout 1s")
 	s.exits(exit.Usage, "one message", "x\n", "send q --lines --wait")
-	s.exits(exit.Unknown, `--wait" resumes the wait`, "", "send q x --wait --wait-timeout 1s")
+	stopped := s.exits(exit.Unknown, `--wait" resumes the wait`, "", "send q x --wait --wait-timeout 1s")
+	_, advice, _ := strings.Cut(stopped.stderr, `("spoolraft `)
+	advice, _, _ = strings.Cut(advice, `" resumes`)
 	if err := s.api.AckWithResult(t.Context(), s.lease("q"), "done"); err != nil {
 		t.Fatal(err)
 	}
+	s.printsExactly(advice, "done")
 	s.printsExactly("find 1-1 --wait", "done")
 	s.exits(exit.Refused, "message_not_found", "", "find 1-2 --wait")
 	s.ok("queue create plain")

@@ -32,7 +32,8 @@ func (c *request) audited() bool {
 
 func (c *request) isForbidden() bool {
 	isSQSRefusal := c.problem != nil && c.problem.sqs != nil && c.status == http.StatusForbidden
-	return c.outside != "" || isSQSRefusal || c.result() == problemForeignSpool.label() || c.problem == problemBlocked
+	isBeyondKey := c.outside != "" || c.result() == problemForeignSpool.label()
+	return isBeyondKey || isSQSRefusal || c.problem == problemBlocked
 }
 
 // readsContents reports whether the request asks for payloads or results, other than by a receive or a sender's own wait.

@@ -78,7 +78,11 @@ func (w *watcher) check(now Sources) {
 
 // covers reports whether k permits everything that other permits.
 func (k *Key) covers(other *Key) bool {
-	if !k.Works() || k.Blocked || other.Scopes&^k.Scopes != 0 || !k.Reach.Covers(other.Reach) {
+	if !k.Works() || k.Blocked {
+		return false
+	}
+	hasScopes := other.Scopes&^k.Scopes == 0
+	if !hasScopes || !k.Reach.Covers(other.Reach) {
 		return false
 	}
 	lost := func(spool string) bool { return !slices.Contains(k.Spools, spool) }

@@ -113,7 +113,9 @@ func (c *Call) upgradeSubscriptions(t topic) {
 	own := c.Queue
 	for i := range t.Subscriptions {
 		s := &t.Subscriptions[i]
-		if !outdated(s) || c.Caller.Reach != nil || isFIFO(s.Queue) == c.fifo() && !strings.Contains(s.Metadata, attrRedrive) {
+		isLimited := c.Caller.Reach != nil
+		isHarmless := isFIFO(s.Queue) == c.fifo() && !strings.Contains(s.Metadata, attrRedrive)
+		if !outdated(s) || isLimited || isHarmless {
 			continue
 		}
 		c.Queue = s.Queue

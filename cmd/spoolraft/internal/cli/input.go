@@ -62,7 +62,9 @@ func readPayload(stdin io.Reader, args []string, file string) ([]byte, error) {
 		return nil, exit.Usagef("no payload: give it as an argument, with --file, or on standard input")
 	}
 	payload, err := readPayloadFile(stdin, file)
-	if isStdin := file == "" || file == term.StandardStream; err == nil && isStdin && len(payload) == 0 {
+	isStdin := file == "" || file == term.StandardStream
+	isEmpty := err == nil && len(payload) == 0
+	if isStdin && isEmpty {
 		return nil, exit.Usagef("nothing was sent, because standard input was empty: its command may have failed. For an empty payload, give '' as the argument")
 	}
 	return payload, err

@@ -114,11 +114,14 @@ func (r *remote) printKey(c *cobra.Command, key string, made client.Key) error {
 
 var scopeNames = []string{"send", "receive", "read", "peek", "schedule", "admin", "backup"}
 
+// breaksWord reports whether a key file cannot have the character inside a word.
+func breaksWord(r rune) bool { return r <= ' ' || r > '~' || r == ',' }
+
 // addToFile appends an API key to a key file. It rejects a key that would make the file invalid, because
 // the nodes would then refuse to load the file.
 func addToFile(path string, k client.Key) error {
 	for _, word := range slices.Concat([]string{k.Name}, k.Scopes, k.Spools, k.Queues, k.Topics) {
-		if word == "" || strings.ContainsFunc(word, func(r rune) bool { return r <= ' ' || r > '~' || r == ',' }) {
+		if word == "" || strings.ContainsFunc(word, breaksWord) {
 			return exit.Usagef("%q must be printable ASCII characters without spaces and commas", word)
 		}
 	}

@@ -58,7 +58,8 @@ func noFlag(c *cobra.Command, err error) error {
 	c.Flags().VisitAll(func(f *pflag.Flag) {
 		isMistyped := nearmiss.Meant(name, nearmiss.Names(f.Name)) != ""
 		isSynonym := name == "yes" && f.Name == "force"
-		if isMistyped || isSynonym || strings.Contains(f.Name, name) || strings.Contains(name, f.Name) {
+		overlaps := strings.Contains(f.Name, name) || strings.Contains(name, f.Name)
+		if isMistyped || isSynonym || overlaps {
 			meant = append(meant, "--"+f.Name)
 		}
 	})

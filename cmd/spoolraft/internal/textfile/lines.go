@@ -68,8 +68,12 @@ func (s *Splitter) Split(block []byte, last bool) (lines []Line, err error) {
 
 // maxPending limits a line, or else a whole stream whose lines are not known before its end.
 func (s *Splitter) maxPending() int64 {
+	if s.number > 0 || s.Raw {
+		return fsm.MaxPayloadBytes
+	}
 	start := s.pending[:min(len(s.pending), 1<<20)]
-	if isReadWhole := s.number == 0 && !s.Raw && (hasUTF16Mark(start) || bytes.IndexByte(start, '\r') >= 0); isReadWhole {
+	isReadWhole := hasUTF16Mark(start) || bytes.IndexByte(start, '\r') >= 0
+	if isReadWhole {
 		return MaxDataBytes()
 	}
 	return fsm.MaxPayloadBytes

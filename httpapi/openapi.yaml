@@ -57,7 +57,7 @@ x-errors:
   Any request:
     - { status: 400, description: "The request breaks a [common rule](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/http-api.md#requests), or a value is out of range." }
     - { status: 400, kind: unknown_header, details: [header], description: "The request does not accept this header, which has one of our prefixes or nearly one of our names." }
-    - { status: 401, kind: unauthenticated, description: "The API key is missing or unknown, or there are several `Authorization` headers." }
+    - { status: 401, kind: unauthenticated, description: "The API key is missing, unknown, revoked or expired, or there are several `Authorization` headers." }
     - { status: 402, kind: account_suspended, description: "The spool is suspended." }
     - { status: 403, kind: account_blocked, description: "The API key is blocked." }
     - { status: 403, description: "The API key lacks the [scope](https://github.com/spoolraft/spoolraft/blob/main/docs/reference/http-api.md#authentication-and-scopes) or the spool, or a channel called its own cluster." }
@@ -5098,7 +5098,7 @@ components:
           schema: { $ref: "#/components/schemas/ApiError" }
           example: {"kind": "unknown_header", "message": "This request does not accept the header Spooler-Dedup-Sting, so nothing was changed. Remove the header or correct its name.", "details": {"header": "Spooler-Dedup-Sting"}}
     Unauthorized:
-      description: The API key is missing or unknown (`unauthenticated`).
+      description: The API key is missing, unknown, revoked or expired (`unauthenticated`).
       headers:
         X-Request-Id: { $ref: "#/components/headers/RequestId" }
         Spooler-Leader: { $ref: "#/components/headers/Leader" }
@@ -5106,9 +5106,9 @@ components:
       content:
         application/json:
           schema: { $ref: "#/components/schemas/ApiError" }
-          example: {"kind": "unauthenticated", "message": "The API key is missing or unknown. Nothing was changed. Send a valid API key in the header Authorization: Bearer KEY."}
+          example: {"kind": "unauthenticated", "message": "The API key is missing, unknown, revoked or expired. Nothing was changed. Send a valid API key in the header Authorization: Bearer KEY."}
     UnauthorizedDelivery:
-      description: The API key is missing or unknown (`unauthenticated`), or the delivery is not correctly signed (`invalid_signature`).
+      description: The API key is missing, unknown, revoked or expired (`unauthenticated`), or the delivery is not correctly signed (`invalid_signature`).
       headers:
         X-Request-Id: { $ref: "#/components/headers/RequestId" }
         Spooler-Leader: { $ref: "#/components/headers/Leader" }
@@ -5116,7 +5116,7 @@ components:
       content:
         application/json:
           schema: { $ref: "#/components/schemas/ApiError" }
-          example: {"kind": "unauthenticated", "message": "The API key is missing or unknown. Nothing was changed. Send a valid API key in the header Authorization: Bearer KEY."}
+          example: {"kind": "unauthenticated", "message": "The API key is missing, unknown, revoked or expired. Nothing was changed. Send a valid API key in the header Authorization: Bearer KEY."}
     Suspended:
       description: The spool is suspended (`account_suspended`).
       headers:

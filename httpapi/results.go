@@ -90,8 +90,8 @@ func (c *request) resultToken(id fsm.MessageID) string {
 	return c.sealer.Seal(fsm.Token{Sort: fsm.ResultToken, Queue: id.Queue, Message: id.Message})
 }
 
-// nextRef returns what the next wait for a message should name. A token leads only to another token, because it would
-// let a key cancel a message that it has not sent.
+// nextRef returns what the next wait for a message should name. Only a wait by token gets a token, because a token
+// lets its holder cancel the message.
 func (c *request) nextRef(a *awaited) string {
 	if a.isOwn {
 		return c.resultToken(a.ref.ID)
